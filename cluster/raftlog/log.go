@@ -486,10 +486,11 @@ func (l *Log) prune() error {
 // drop removes the file of a deleted segment, or keeps it as the spare one.
 func (l *Log) drop(s *segment, enough bool) error {
 	name := segmentName(s.number)
-	if size, err := s.file.Size(); err != nil || enough || size < int64(l.cfg.SegmentBytes/2) || size > int64(l.cfg.SegmentBytes) {
+	size, err := s.file.Size()
+	if err != nil || enough || size < int64(l.cfg.SegmentBytes/2) || size > int64(l.cfg.SegmentBytes) {
 		return errors.Join(err, l.cfg.FS.Remove(name), l.cfg.FS.Sync(), s.file.Close())
 	}
-	old := &spare{file: s.file, name: name + spareSuffix}
+	old := &spare{file: s.file, name: name + spareSuffix, length: int(size)}
 	if err := errors.Join(l.cfg.FS.Rename(name, old.name), l.cfg.FS.Sync()); err != nil {
 		return errors.Join(err, s.file.Close())
 	}

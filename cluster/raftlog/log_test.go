@@ -314,6 +314,7 @@ func TestDamage(t *testing.T) {
 	}
 }
 
+// contentOf returns a file without its padding.
 func contentOf(t *testing.T, fs vfs.FS, name string) []byte {
 	t.Helper()
 	f, err := fs.Open(name)
@@ -325,7 +326,7 @@ func contentOf(t *testing.T, fs vfs.FS, name string) []byte {
 	if _, err := f.ReadAt(b, 0); err != nil {
 		t.Fatal(err)
 	}
-	return b
+	return bytes.TrimRight(b, "\x00")
 }
 
 func write(t *testing.T, fs vfs.FS, name string, b []byte) {
@@ -444,6 +445,37 @@ func TestSpare(t *testing.T) {
 	write(t, fs, newest, b)
 	if _, err := openLog(fs, true); !errors.Is(err, vfs.ErrDamaged) {
 		t.Errorf("the first entry of the newest file is damaged: %v", err)
+	}
+}
+
+// TestPadding: few small writes change the size of the file, and large ones write nothing twice.
+func TestPadding(t *testing.T) {
+	d := ct.NewDisk(rand.New(rand.NewPCG(1, 1)), nil)
+	l, err := raftlog.Open(raftlog.Config{FS: d.Files("log"), Disk: &watch{}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer mustClose(t, l)
+	next, sizes := uint64(1), make(map[int64]bool)
+	store := func(n, size int) {
+		for range n {
+			if err := l.StoreLogs(entries(next, next+1, 1, size)); err != nil {
+				t.Fatal(err)
+			}
+			next, sizes[l.Size()] = next+1, true
+		}
+	}
+	if store(500, 1000); len(sizes) != 2 {
+		t.Errorf("the file grew %d times for 500 kB, want 2", len(sizes))
+	}
+	if store(5, 100_000); l.Size() > 1_020_000 {
+		t.Errorf("the file has %d bytes for 1 MB of entries", l.Size())
+	}
+	store(1, 10)
+	again := mustOpen(t, d.Crash().Files("log"), true)
+	defer mustClose(t, again)
+	if all, err := content(again); err != nil || len(all) != 506 {
+		t.Errorf("after a crash, the log has %s, want 506 entries: %v", span(all), err)
 	}
 }
 

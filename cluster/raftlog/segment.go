@@ -23,7 +23,7 @@ import (
 //	        these (4), which begins with the salt; then the data
 //
 // The note is overwritten in place. It lies in the file's first sector, which disks write whole. What
-// follows the last record may be left from another segment, which had another salt.
+// follows the last record is padding, or left from another segment, which had another salt.
 const (
 	magic      = "WARRENL1"
 	headerSize = 40
@@ -56,6 +56,7 @@ type segment struct {
 	index uint64
 	ends  []uint32
 
+	length int       // of the file, while the log appends to it
 	synced uint64    // the file is on disk up to here
 	noted  uint64    // what the note says of that
 	at     time.Time // when it was noted
@@ -76,8 +77,9 @@ func (s *segment) size(index uint64) int {
 // A spare is the file of a deleted segment. The next one overwrites it, because a sync is much faster
 // when the file's blocks are not new: then the file system has nothing to write but the data.
 type spare struct {
-	file vfs.File
-	name string
+	file   vfs.File
+	name   string
+	length int
 }
 
 // create begins a new segment in a spare file, or in a new one. The file and its name are on disk
@@ -99,7 +101,7 @@ func create(fs vfs.FS, number, first, before uint64, old *spare) (*segment, erro
 	b = s.appendNote(b, dataAt, false)
 	var err error
 	if old != nil {
-		s.file = old.file
+		s.file, s.length = old.file, old.length
 	} else if s.file, err = fs.Create(name); err != nil {
 		return nil, err
 	}
@@ -164,6 +166,7 @@ func (s *segment) append(logs []*raft.Log, limit int, w *bufio.Writer) (ends []u
 		end = next
 		ends = append(ends, uint32(end))
 	}
+	_, _ = w.Write(s.padding(end, limit))
 	if s.noted < s.synced && time.Since(s.at) >= noteEvery {
 		err = s.note(false)
 	}
@@ -175,6 +178,20 @@ func (s *segment) append(logs []*raft.Log, limit int, w *bufio.Writer) (ends []u
 	}
 	s.synced = uint64(end)
 	return ends, nil
+}
+
+// zeros is the largest padding.
+var zeros [256 << 10]byte
+
+// padding returns the zeros that follow a small write if it extends the file to end. The next writes
+// replace them, so their syncs need not allocate blocks or write the file's size. Large writes get no
+// padding, because writing each byte twice would cost them more.
+func (s *segment) padding(end, limit int) []byte {
+	if end <= s.length || end-int(s.synced) > len(zeros)/16 {
+		return nil
+	}
+	s.length = max(end, min(end+len(zeros), limit))
+	return zeros[:s.length-end]
 }
 
 func (s *segment) head(l *raft.Log) (b [recordHead]byte) {

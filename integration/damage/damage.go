@@ -2,6 +2,7 @@
 package damage
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
@@ -62,7 +63,7 @@ func (k Kind) There(dir string) bool {
 		return err == nil && path != all[0]
 	}
 	b, err := os.ReadFile(path)
-	return err == nil && len(b) > noteAt+8 && binary.LittleEndian.Uint64(b[noteAt:]) > uint64(len(b)/2)
+	return err == nil && len(b) > noteAt+8 && binary.LittleEndian.Uint64(b[noteAt:]) > uint64(used(b)/2)
 }
 
 // noteAt is the position in a log file of how far the file was synced. See cluster/raftlog.
@@ -86,29 +87,29 @@ func (k Kind) find(dir string) (string, error) {
 	return best, nil
 }
 
+// used returns the length of a file without the zeros at its end.
+func used(b []byte) int { return len(bytes.TrimRight(b, "\x00")) }
+
 // flipByte changes a bit in the second quarter of the used part.
 func flipByte(path string, random *rand.Rand) error {
 	b, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	used := len(b)
-	for used > 0 && b[used-1] == 0 {
-		used--
+	n := used(b)
+	if n < 4 {
+		return fmt.Errorf("%s has %d bytes only", path, n)
 	}
-	if used < 4 {
-		return fmt.Errorf("%s has %d bytes only", path, used)
-	}
-	b[used/4+random.IntN(used/4)] ^= 1 << random.IntN(3)
+	b[n/4+random.IntN(n/4)] ^= 1 << random.IntN(3)
 	return os.WriteFile(path, b, 0o600)
 }
 
 func cut(path string, _ *rand.Rand) error {
-	info, err := os.Stat(path)
+	b, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	return os.Truncate(path, info.Size()/2)
+	return os.Truncate(path, int64(used(b)/2))
 }
 
 func empty(path string, _ *rand.Rand) error { return os.Truncate(path, 0) }
