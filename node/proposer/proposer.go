@@ -3,7 +3,7 @@
 //
 // No timer delays a command that a client waits for. An idle node proposes at once. While Window
 // batches are in flight, commands gather in the open batch, which leaves when a batch returns: a
-// group commit. Other commands may wait with the leader (Soon, Late).
+// group commit. Other commands may wait a little, here and on the leader (patience.go).
 //
 // A batch carries the node's epoch and its number in that epoch. The state machine applies the
 // batches of an epoch in order and skips repeats. So after a change of leader, the proposer can
@@ -105,6 +105,8 @@ type Proposer struct {
 	flight  []*batch        // proposed, not seen applied; by number
 	pending int             // bytes of open, closed and flight
 	waiting []chan struct{} // for room, in the order in which they came
+
+	crowdedUntil time.Time // see crowd
 
 	leader     bool      // there is a leader
 	leaderLost time.Time // when it ceased to be
@@ -208,25 +210,6 @@ func newNonce() uint64 { return rand.Uint64() | 1 }
 func (p *Proposer) Propose(cmd command.Command, to command.Receiver, token uint64) {
 	p.propose(cmd, to, token, 0)
 }
-
-// ProposeSoon is Propose for a command without a waiting client. The leader may delay a small batch
-// of such commands, to write it together with others: at a low rate, writes of the log are most of
-// what a message costs.
-func (p *Proposer) ProposeSoon(cmd command.Command, to command.Receiver, token uint64) {
-	p.propose(cmd, to, token, Soon)
-}
-
-// ProposeLate is ProposeSoon for a command that may wait longer. While a batch of this node is on
-// its way, it also waits for the next one.
-func (p *Proposer) ProposeLate(cmd command.Command) { p.propose(cmd, nil, 0, Late) }
-
-// Soon and Late are how long after its last write of the log the leader may delay a batch of such
-// commands, if it is smaller than smallBatch.
-const (
-	Soon       = 2 * time.Millisecond
-	Late       = 20 * time.Millisecond
-	smallBatch = 8 << 10
-)
 
 // Weigh says that the next command of the caller costs the machine as much as one that has so many
 // more bytes. A message for thousands of queues counts as a large one, so that neither a log entry nor

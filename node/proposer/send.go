@@ -92,12 +92,9 @@ func (p *Proposer) take() ([]byte, uint64) {
 	b.number = p.next
 	p.next++
 	command.SetNumber(b.buf, p.epoch, b.number)
-	if len(b.buf) >= smallBatch {
-		b.patience = 0
-	}
-	command.SetPatience(b.buf, uint64(b.patience/time.Millisecond))
 	b.sent = true
 	b.proposed = time.Now()
+	p.setPatience(b)
 	if len(p.flight) == 0 {
 		p.progress = b.proposed
 	}
@@ -115,7 +112,7 @@ func (p *Proposer) nextBatch() *batch {
 		p.closed = p.closed[1:]
 		return b
 	}
-	if len(p.open.waiters) == 0 || p.open.patience == Late && len(p.flight) > 0 {
+	if len(p.open.waiters) == 0 || p.staysOpen() {
 		return nil
 	}
 	return p.closeOpen()
