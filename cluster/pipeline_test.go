@@ -7,8 +7,8 @@ import (
 	ct "warren/cluster/clustertest"
 )
 
-// TestFollowerCatchesUpInFewRequests: an idle leader sends one request for each CommitTimeout, so
-// the number of requests decides how long the clients of a follower that had paused wait.
+// TestFollowerCatchesUpInFewRequests: a follower syncs its log for each request, so their number
+// decides how long its clients wait after a pause.
 func TestFollowerCatchesUpInFewRequests(t *testing.T) {
 	const lag = 3000
 	d := newDisks()
