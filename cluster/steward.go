@@ -39,10 +39,11 @@ func (c *Cluster) steward() {
 	s := &steward{c: c}
 	for {
 		c.waitFor(s.step(c.ctx))
-		pulse.Pause(c.ctx, stewardPause)
+		next := time.Now().Add(stewardPause)
 		select {
 		case <-tick.C:
 		case <-c.wakeup:
+			pulse.Pause(c.ctx, time.Until(next))
 		case <-c.ctx.Done():
 			return
 		}

@@ -65,7 +65,8 @@ func startGossip(m *Members) (*gossip, error) {
 	conf.EnableCompression = false
 	conf.TCPTimeout = m.cfg.Dial
 	conf.GossipInterval = 500 * time.Millisecond // a stopping node waits no longer to say goodbye
-	conf.ProbeInterval = time.Second
+	conf.ProbeInterval = 2 * time.Second         // links detect failed members, so probes can be rare
+	conf.SuspicionMult = 2
 	conf.ProbeTimeout = 300 * time.Millisecond
 	conf.PushPullInterval = 10 * time.Second
 	conf.GossipToTheDeadTime = 10 * time.Second
