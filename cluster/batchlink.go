@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -51,6 +52,7 @@ const maxDirectWrite = 16 << 10
 
 // send takes a batch. It writes a small one at once if no other batch waits.
 func (l *batchLink) send(id uint64, batch []byte) {
+	l.c.transport.Forward(id, batch)
 	l.mu.Lock()
 	if l.conn == nil || l.over || l.writing || len(l.queue) > 0 || l.bytes+len(batch) > maxDirectWrite {
 		l.queue = append(l.queue, unsentBatch{id, batch})
@@ -218,7 +220,7 @@ const maxUnanswered = 1024
 func (c *Cluster) takeBatches(conn net.Conn, h mux.Hello) {
 	room := make(chan struct{}, maxUnanswered)
 	out := newAnswers(conn)
-	src := &source{answer: func(id uint64, a Answer) {
+	src := &source{follower: h.Node, answer: func(id uint64, a Answer) {
 		out.put(id, a)
 		<-room
 	}}
@@ -230,8 +232,9 @@ func (c *Cluster) takeBatches(conn net.Conn, h mux.Hello) {
 	defer out.stop()
 	defer src.fail()
 	r := bufio.NewReader(conn)
-	for id := uint64(1); ; id++ {
+	for id := uint64(0); ; id++ {
 		f, err := mux.ReadFrame(r, MaxBatch)
+		id = cmp.Or(id, f.ID) // the follower chooses the first id
 		if err == nil && (f.Type != mux.FrameBatch || f.ID != id) {
 			err = fmt.Errorf("%w: frame of type %d with id %d where batch %d should be", mux.ErrRequest, f.Type, f.ID, id)
 		}

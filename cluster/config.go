@@ -47,8 +47,8 @@ type Config struct {
 	// FSM is the state machine. It gets commands only, and their answers are not used.
 	FSM raft.BatchingFSM
 	// Prepare is called on the leader with each batch, in the order of the log, right before the
-	// batch enters it. It may change bytes, but not the length. It must be fast, because it holds a
-	// lock.
+	// batch enters it. It may change the first transport.Prepared bytes. It must be fast, because it
+	// holds a lock.
 	Prepare func(batch []byte)
 
 	// Patience returns how long after the last entry of the log the leader may hold a batch, to write

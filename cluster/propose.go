@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -90,7 +91,8 @@ func (p *proposals) begin() bool {
 	if !leader.Known {
 		return false
 	}
-	g := &generation{leader: leader, outstanding: make(map[uint64]func(Answer))}
+	// Ids begin at random, so that a reference never names a batch of another generation.
+	g := &generation{leader: leader, nextID: rand.Uint64() >> 1, outstanding: make(map[uint64]func(Answer))}
 	if leader.Self {
 		src := &source{answer: func(id uint64, a Answer) { p.answer(g, id, a) }}
 		g.send = func(id uint64, batch []byte) {

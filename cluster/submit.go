@@ -38,7 +38,8 @@ type submitter struct {
 // connection of a follower. After a batch that may not be in the log, no later batch of the source
 // enters it.
 type source struct {
-	answer func(id uint64, a Answer) // called once for each batch; must not block
+	follower string                    // its id; empty for this node
+	answer   func(id uint64, a Answer) // called once for each batch; must not block
 
 	mu     sync.Mutex
 	failed bool
@@ -223,7 +224,8 @@ func (s *submitter) enter(sub submission) {
 	if s.c.cfg.Prepare != nil {
 		s.c.cfg.Prepare(sub.batch)
 	}
-	w := entered{submission: sub, future: s.c.raftNow().Apply(sub.batch, 0)}
+	entry := raft.Log{Data: sub.batch, Extensions: transport.Origin(sub.from.follower, sub.id, sub.batch)}
+	w := entered{submission: sub, future: s.c.raftNow().ApplyLog(entry, 0)}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.open++

@@ -98,7 +98,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, r
 	t.complete(req)
 	_ = conn.SetDeadline(t.deadline(bytesOf(req))) // on a closed connection the write fails
 	stop := context.AfterFunc(t.cfg.Context, func() { _ = conn.Close() })
-	if err = writeAppend(conn.w, req, 0); err == nil {
+	if err = writeAppend(conn.w, req, 0, ""); err == nil {
 		err = readAnswer(conn.r, resp)
 	}
 	if !stop() || err != nil {
@@ -178,7 +178,7 @@ func (t *Transport) takeAppends(conn net.Conn, h mux.Hello) {
 	var out [answerSize]byte
 	for {
 		req := &raft.AppendEntriesRequest{RPCHeader: leader}
-		flags, err := readAppend(r, req)
+		flags, err := readAppend(r, req, &t.forwarded)
 		if err != nil {
 			t.cfg.Logger.Debug("appends of a leader end", "leader", h.Node, "error", err)
 			return

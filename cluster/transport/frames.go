@@ -18,8 +18,8 @@ import (
 // and for each entry: type (1), term (8), length (4), data. Entries have consecutive indexes. An
 // answer is: flags (1), term (8), last index (8). Answers come in the order of the requests.
 //
-// The greeting names the leader. Extensions and AppendedAt are not sent: the first has the checksum
-// of a node's own file, the second serves a metric of hashicorp/raft that Warren does not use.
+// The greeting names the leader. Extensions and AppendedAt are not sent: the first has the batch's
+// Origin, the second serves a metric of hashicorp/raft that Warren does not use.
 const (
 	appendHead = 37
 	entryHead  = 13
@@ -27,6 +27,8 @@ const (
 
 	// flagNotice marks a request that the follower does not answer.
 	flagNotice = 1
+	// typeReference is the type of a command whose data is a reference; see references.go.
+	typeReference raft.LogType = 0xff
 
 	flagSuccess        = 1
 	flagNoRetryBackoff = 2
@@ -42,8 +44,9 @@ var (
 	errAppendFailed = errors.New("the follower failed to append: see its log")
 )
 
-// writeAppend writes a request. It does not copy large data.
-func writeAppend(w *bufio.Writer, req *raft.AppendEntriesRequest, flags byte) error {
+// writeAppend writes a request. It does not copy large data. Entries from the follower referTo
+// become references; "" means that all entries are written whole.
+func writeAppend(w *bufio.Writer, req *raft.AppendEntriesRequest, flags byte, referTo raft.ServerID) error {
 	b := append(w.AvailableBuffer(), flags)
 	b = binary.BigEndian.AppendUint64(b, req.Term)
 	b = binary.BigEndian.AppendUint64(b, req.PrevLogEntry)
@@ -52,18 +55,22 @@ func writeAppend(w *bufio.Writer, req *raft.AppendEntriesRequest, flags byte) er
 	b = binary.BigEndian.AppendUint32(b, uint32(len(req.Entries)))
 	_, _ = w.Write(b) // Flush returns the first error
 	for _, l := range req.Entries {
-		b := append(w.AvailableBuffer(), byte(l.Type))
+		kind, data := l.Type, l.Data
+		if ref := reference(l, referTo); ref != nil {
+			kind, data = typeReference, ref
+		}
+		b := append(w.AvailableBuffer(), byte(kind))
 		b = binary.BigEndian.AppendUint64(b, l.Term)
-		b = binary.BigEndian.AppendUint32(b, uint32(len(l.Data)))
+		b = binary.BigEndian.AppendUint32(b, uint32(len(data)))
 		_, _ = w.Write(b)
-		_, _ = w.Write(l.Data)
+		_, _ = w.Write(data)
 	}
 	return w.Flush()
 }
 
 // readAppend reads a request. Each entry has a buffer of its own, because the state machine may
 // keep one entry for long, and must not keep its neighbours with it.
-func readAppend(r *bufio.Reader, req *raft.AppendEntriesRequest) (flags byte, err error) {
+func readAppend(r *bufio.Reader, req *raft.AppendEntriesRequest, own *forwarded) (flags byte, err error) {
 	b, err := r.Peek(appendHead)
 	if err != nil {
 		return 0, err
@@ -97,6 +104,12 @@ func readAppend(r *bufio.Reader, req *raft.AppendEntriesRequest) (flags byte, er
 		}
 		if l.Data, err = mux.ReadBytes(r, size); err != nil {
 			return 0, err
+		}
+		if l.Type == typeReference {
+			l.Type = raft.LogCommand
+			if l.Data, err = own.resolve(l.Data); err != nil {
+				return 0, err
+			}
 		}
 		req.Entries[i] = l
 	}

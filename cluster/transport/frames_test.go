@@ -31,17 +31,17 @@ func TestAppendFrames(t *testing.T) {
 		{Term: 9, PrevLogEntry: 1 << 40, PrevLogTerm: 8, Entries: []*raft.Log{{Index: 1<<40 + 1, Term: 9, Data: bytes.Repeat([]byte("x"), 5<<20)}}},
 	} {
 		var wire bytes.Buffer
-		if err := writeAppend(bufio.NewWriter(&wire), &want, flagNotice); err != nil {
+		if err := writeAppend(bufio.NewWriter(&wire), &want, flagNotice, ""); err != nil {
 			t.Fatal(err)
 		}
 		whole := bytes.Clone(wire.Bytes())
 		var got raft.AppendEntriesRequest
-		flags, err := readAppend(bufio.NewReader(&wire), &got)
+		flags, err := readAppend(bufio.NewReader(&wire), &got, nil)
 		if err != nil || flags != flagNotice || !reflect.DeepEqual(got, want) {
 			t.Errorf("previous index %d: got another request, flags %d, error %v", want.PrevLogEntry, flags, err)
 		}
 		for _, cut := range []int{1, len(whole) / 2, len(whole) - 1} {
-			if _, err := readAppend(bufio.NewReader(bytes.NewReader(whole[:cut])), &got); !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+			if _, err := readAppend(bufio.NewReader(bytes.NewReader(whole[:cut])), &got, nil); !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 				t.Errorf("%d of %d bytes: error %v", cut, len(whole), err)
 			}
 		}
@@ -49,7 +49,7 @@ func TestAppendFrames(t *testing.T) {
 	for name, at := range map[string]int{"entries": 33, "bytes": appendHead + 9} {
 		frame := make([]byte, appendHead+entryHead)
 		frame[appendHead-1], frame[at] = 1, 0xff
-		if _, err := readAppend(bufio.NewReader(bytes.NewReader(frame)), &raft.AppendEntriesRequest{}); !errors.Is(err, errAppendFrame) {
+		if _, err := readAppend(bufio.NewReader(bytes.NewReader(frame)), &raft.AppendEntriesRequest{}, nil); !errors.Is(err, errAppendFrame) {
 			t.Errorf("too many %s: error %v", name, err)
 		}
 	}
@@ -98,7 +98,7 @@ func TestAppendAllocations(t *testing.T) {
 		runtime.ReadMemStats(&before)
 		for range rounds {
 			var resp raft.AppendEntriesResponse
-			if err := errors.Join(writeAppend(conn.w, req, 0), readAnswer(conn.r, &resp)); err != nil || !resp.Success {
+			if err := errors.Join(writeAppend(conn.w, req, 0, ""), readAnswer(conn.r, &resp)); err != nil || !resp.Success {
 				t.Fatal(resp, err)
 			}
 		}

@@ -199,7 +199,11 @@ func (t *Transport) notify(id raft.ServerID, req *raft.AppendEntriesRequest) {
 // write writes a request. The caller holds writing.
 func (p *pipeline) write(req *raft.AppendEntriesRequest, bytes int, flags byte) error {
 	_ = p.conn.SetWriteDeadline(p.t.deadline(bytes)) // on a closed connection the write fails
-	err := writeAppend(p.conn.w, req, flags)
+	var referTo raft.ServerID
+	if bytes >= leastReferenced && p.mayRefer(req) {
+		referTo = p.id
+	}
+	err := writeAppend(p.conn.w, req, flags, referTo)
 	if err != nil {
 		p.shut()
 	}

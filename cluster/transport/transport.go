@@ -117,6 +117,8 @@ type Transport struct {
 	wg      sync.WaitGroup
 	notices notices
 
+	forwarded forwarded
+
 	mu        sync.Mutex
 	progress  map[raft.ServerID]progress
 	pipelines map[raft.ServerID]*pipeline
