@@ -128,7 +128,7 @@ func (c *Cluster) open() (err error) {
 	c.proposals = newProposals(c)
 	c.leaders = newLeaderWatch(c)
 	c.elections = newElections(c)
-	c.losses = newLossWatch(c)
+	c.losses = &lossWatch{c: c}
 	c.store.Log.Lead(raftView{c}.Leads, c.transport.Written)
 	fsm := &applier{fsm: c.cfg.FSM, onDisk: c.store.Log.WaitOnDisk, committed: c.transport.Committed, config: c.losses.configured}
 	r, err := raft.NewRaft(c.raftConfig(), fsm, c.store.Log, c.store.Stable, c.cfg.SnapshotStore, c.transport)

@@ -365,7 +365,6 @@ func TestWipedNodeJoinsAsANewOne(t *testing.T) {
 	if slices.Contains(voters(), gone.Config.ID) {
 		t.Fatalf("still a member: %v", voters())
 	}
-	ct.Eventually(t, "OnLost for the removed node", func() bool { return slices.Contains(leader.Lost(), gone.Config.ID) })
 	ct.Put(t, wiped, ct.Batch(2, 10))
 }
 
@@ -409,7 +408,10 @@ func TestRemovedNodeKnows(t *testing.T) {
 // call it, and a later leader does not log again that it is down.
 func TestRemovedNodeIsLeftAlone(t *testing.T) {
 	var inside, outside logs
-	net, nodes := memCluster(t, 3, func(c *cluster.Config) { c.Logger = inside.logger() })
+	net, nodes := memCluster(t, 3, func(c *cluster.Config) {
+		c.Logger = inside.logger()
+		c.Registered = func() []string { return []string{"n0", "n1", "n2"} }
+	})
 	leader := ct.WaitLeader(t, nodes...)
 	gone, other := ct.Followers(nodes, leader)[0], ct.Followers(nodes, leader)[1]
 	gone.Kill()

@@ -107,7 +107,7 @@ type Config struct {
 	// process that has returned. OnLost may block.
 	OnLost func(nodeID string, logEnd uint64)
 	// Registered returns the ids of the nodes that the state machine knows. The leader reports them
-	// as lost if they are not members, because a snapshot may hide their removal. May be nil.
+	// as lost if they are not members. If it is nil, the leader reports no removed node.
 	Registered func() []string
 
 	// OnSync gets the duration of each sync of the log. It must not block. May be nil.

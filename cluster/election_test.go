@@ -106,6 +106,21 @@ func TestRegisteredStranger(t *testing.T) {
 	ct.Eventually(t, "OnLost", func() bool { return slices.Contains(n.Lost(), "removed") })
 }
 
+// TestRemovedNodeIsLost checks that the leader reports a removed node without a grace period.
+func TestRemovedNodeIsLost(t *testing.T) {
+	_, nodes := memCluster(t, 3, func(cfg *cluster.Config) {
+		cfg.Timing = ct.FastTiming()
+		cfg.Timing.GoneGrace, cfg.Timing.NodeGrace = time.Hour, time.Hour
+		cfg.Registered = func() []string { return []string{"n0", "n1", "n2"} }
+	})
+	leader := ct.WaitLeader(t, nodes...)
+	followers := ct.Followers(nodes, leader)
+	gone := followers[0].Config.ID
+	followers[0].Kill()
+	ct.Eventually(t, "the removal", func() bool { return leader.Remove(t.Context(), gone) == nil })
+	ct.Eventually(t, "OnLost", func() bool { return slices.Contains(append(leader.Lost(), followers[1].Lost()...), gone) })
+}
+
 // TestUnreachableLeader blocks all connections to the leader, which still reaches its followers. They
 // cannot send it batches, so they elect another one.
 func TestUnreachableLeader(t *testing.T) {

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -15,17 +14,12 @@ type lossWatch struct {
 
 	mu      sync.Mutex
 	members map[string]bool // of the last configuration that was applied
-	former  map[string]bool // removed since this process began
 }
 
 const (
 	lostRepeat   = 5 * time.Second
 	formerRepeat = time.Minute
 )
-
-func newLossWatch(c *Cluster) *lossWatch {
-	return &lossWatch{c: c, former: make(map[string]bool)}
-}
 
 // configured gets each configuration from the apply goroutine.
 func (d *lossWatch) configured(conf raft.Configuration) {
@@ -34,14 +28,6 @@ func (d *lossWatch) configured(conf raft.Configuration) {
 		now[string(s.ID)] = true
 	}
 	d.mu.Lock()
-	for id := range d.members {
-		if !now[id] {
-			d.former[id] = true
-		}
-	}
-	for id := range now {
-		delete(d.former, id)
-	}
 	d.members = now
 	d.mu.Unlock()
 	d.c.wake()
@@ -66,17 +52,15 @@ func (d *lossWatch) isMember(id string) bool {
 	return d.members[id]
 }
 
-// formerMembers returns the removed nodes. An id may occur twice.
-func (d *lossWatch) formerMembers() (ids []string) {
-	if d.c.cfg.Registered != nil {
-		ids = slices.DeleteFunc(d.c.cfg.Registered(), func(id string) bool {
-			_, member := d.c.server(id)
-			return member || d.isMember(id)
-		})
+// formerMembers returns the removed nodes that the state machine still knows.
+func (d *lossWatch) formerMembers() []string {
+	if d.c.cfg.Registered == nil {
+		return nil
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return slices.AppendSeq(ids, maps.Keys(d.former))
+	return slices.DeleteFunc(d.c.cfg.Registered(), func(id string) bool {
+		_, member := d.c.server(id)
+		return member || d.isMember(id)
+	})
 }
 
 func (d *lossWatch) run() {
