@@ -7,7 +7,7 @@
 #   BENCH_BIN, BENCH_DATA, BENCH_PORT   see cluster.sh
 #
 # With the rows of 16 KiB it first measures what Raft reaches on this disk without a
-# broker, where the go command is found.
+# broker, where the go command is found. Without --rows, it ends with the restart of start.sh.
 #
 # Arguments go to warrenperf suite: --rows 16b,rpc --time 10 --runs 5 --json-file paired.json
 set -eu
@@ -47,3 +47,10 @@ if [ -n "${PEER_URIS:-}" ]; then
 fi
 # Not exec: the trap has to run.
 "$bin/warrenperf" suite "$@"
+case $* in
+*--rows*) ;;
+*)
+	stop_all
+	"$(dirname "$0")/start.sh" >&2
+	;;
+esac
