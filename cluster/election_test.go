@@ -1,10 +1,14 @@
 package cluster_test
 
 import (
+	"io"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"warren/cluster"
 	ct "warren/cluster/clustertest"
@@ -156,4 +160,54 @@ func TestVoteOfRestartedNode(t *testing.T) {
 	if err := rest[0].AskVote(id); err != nil {
 		t.Errorf("the restarted node has not answered: %v", err)
 	}
+}
+
+// TestLeaderVanishesDuringSnapshot: the follower that gets the snapshot must vote for the next leader.
+func TestLeaderVanishesDuringSnapshot(t *testing.T) {
+	const count = 10
+	var armed atomic.Bool
+	net, nodes := memCluster(t, 3, func(cfg *cluster.Config) {
+		files, err := raft.NewFileSnapshotStore(t.TempDir(), 1, io.Discard)
+		if err != nil {
+			t.Fatal(err)
+		}
+		cfg.TrailingBytes = 100 << 10
+		cfg.SnapshotStore = hangingSnapshots{files, func() {
+			if armed.Swap(false) {
+				<-t.Context().Done()
+			}
+		}}
+	})
+	leader := ct.WaitLeader(t, nodes...)
+	lag, other := ct.Followers(nodes, leader)[0], ct.Followers(nodes, leader)[1]
+	lag.Kill()
+	for i := range uint64(count) {
+		ct.Put(t, leader, ct.Batch(i, 200<<10))
+	}
+	if err := leader.Snapshot(); err != nil {
+		t.Fatal(err)
+	}
+	armed.Store(true)
+	lag = lag.Restart(nil)
+	ct.Eventually(t, "half of the snapshot", func() bool { return !armed.Load() })
+	net.Partition(host(leader), append(host(lag), host(other)...))
+	ct.Eventually(t, "the entries of the next leader", hasAll(lag, 0, count))
+	ct.Put(t, lag, ct.Batch(count, 10))
+}
+
+// hangingSnapshots calls hang in the middle of each snapshot that is read.
+type hangingSnapshots struct {
+	raft.SnapshotStore
+	hang func()
+}
+
+func (s hangingSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	meta, r, err := s.SnapshotStore.Open(id)
+	if err != nil {
+		return nil, nil, err
+	}
+	return meta, struct {
+		io.Reader
+		io.Closer
+	}{io.MultiReader(io.LimitReader(r, meta.Size/2), &busySnapshot{r, s.hang}), r}, nil
 }

@@ -183,9 +183,7 @@ func (t *Transport) takeAppends(conn net.Conn, h mux.Hello) {
 			t.cfg.Logger.Debug("appends of a leader end", "leader", h.Node, "error", err)
 			return
 		}
-		select {
-		case t.rpcs <- raft.RPC{Command: req, RespChan: answers}:
-		case <-t.cfg.Context.Done():
+		if !t.deliver(raft.RPC{Command: req, RespChan: answers}) {
 			return
 		}
 		var a raft.RPCResponse

@@ -18,8 +18,8 @@ import (
 // and for each entry: type (1), term (8), length (4), data. Entries have consecutive indexes. An
 // answer is: flags (1), term (8), last index (8). Answers come in the order of the requests.
 //
-// The greeting names the leader. Extensions and AppendedAt are not sent: the first has the batch's
-// Origin, the second serves a metric of hashicorp/raft that Warren does not use.
+// The greeting names the leader. Extensions and AppendedAt are not sent, because only the leader
+// uses them.
 const (
 	appendHead = 37
 	entryHead  = 13

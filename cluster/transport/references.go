@@ -26,8 +26,8 @@ const (
 	leastReferenced = 4 << 10
 	// mostForwarded is how many batches a follower keeps. A node usually has four in flight.
 	mostForwarded = 16
-	// referenceLag is by how many entries another follower may lag; see pipeline.mayRefer.
-	referenceLag = 32
+	// referenceLag is how far another follower may lag; see pipeline.mayRefer.
+	referenceLag = 250 * time.Millisecond
 )
 
 var (
@@ -61,12 +61,21 @@ func reference(l *raft.Log, follower raft.ServerID) []byte {
 func (p *pipeline) mayRefer(req *raft.AppendEntriesRequest) bool {
 	p.t.mu.Lock()
 	defer p.t.mu.Unlock()
-	for id := range p.t.pipelines {
-		if id != p.id && p.t.progress[id].sent+referenceLag < req.PrevLogEntry {
+	for _, other := range p.t.pipelines {
+		if other != p && other.lacks(req.Entries[0].AppendedAt.Add(-referenceLag)) {
 			return false
 		}
 	}
 	return true
+}
+
+// lacks reports whether the follower has yet to acknowledge an entry that was appended before a time.
+func (p *pipeline) lacks(before time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.ContainsFunc(p.sent, func(a *appended) bool {
+		return len(a.req.Entries) > 0 && a.req.Entries[0].AppendedAt.Before(before)
+	})
 }
 
 // forwarded holds the batches that this node has sent to a leader, until their references arrive.

@@ -64,16 +64,17 @@ func TestReferences(t *testing.T) {
 	}
 }
 
-// TestMayRefer: a follower that lags stops references to the others. One that is down does not.
+// TestMayRefer: a follower that lags stops references to the others, but still gets its own.
 func TestMayRefer(t *testing.T) {
-	leader := &Transport{
-		pipelines: map[raft.ServerID]*pipeline{"a": nil, "b": nil},
-		progress:  map[raft.ServerID]progress{"b": {sent: 100}, "down": {sent: 1}},
+	leader, begin := new(Transport), time.Now()
+	after := func(d time.Duration) *raft.AppendEntriesRequest {
+		return &raft.AppendEntriesRequest{Entries: []*raft.Log{{AppendedAt: begin.Add(d)}}}
 	}
-	p := &pipeline{t: leader, id: "a"}
-	for previous, want := range map[uint64]bool{50: true, 100 + referenceLag: true, 101 + referenceLag: false} {
-		if got := p.mayRefer(&raft.AppendEntriesRequest{PrevLogEntry: previous}); got != want {
-			t.Errorf("behind entry %d: %t, want %t", previous, got, want)
+	fast, slow := &pipeline{t: leader}, &pipeline{t: leader, sent: []*appended{{}, {req: *after(0)}}}
+	leader.pipelines = map[raft.ServerID]*pipeline{"fast": fast, "slow": slow}
+	for lag, want := range map[time.Duration]bool{0: true, referenceLag: true, referenceLag + 1: false} {
+		if got := fast.mayRefer(after(lag)); got != want || !slow.mayRefer(after(lag)) {
+			t.Errorf("lag of %s: references to the fast follower: %t, want %t", lag, got, want)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -20,64 +21,6 @@ import (
 
 	"warren/cluster/mux"
 )
-
-// A server's address in Raft's configuration is the node's id. It is resolved when the node is
-// dialled, so a node may return at another address without a change of the configuration.
-
-// idAddr is a node id as a net.Addr.
-type idAddr string
-
-func (idAddr) Network() string  { return "warren" }
-func (a idAddr) String() string { return string(a) }
-
-// streams carry the requests of the library's own transport.
-type streams struct {
-	t    *Transport
-	in   chan net.Conn
-	stop chan struct{}
-	once sync.Once
-}
-
-func (s *streams) accept(conn net.Conn, _ mux.Hello) {
-	select {
-	case s.in <- conn:
-	case <-s.stop:
-		_ = conn.Close() // Raft has ended
-	}
-}
-
-// Accept implements net.Listener.
-func (s *streams) Accept() (net.Conn, error) {
-	select {
-	case conn := <-s.in:
-		return conn, nil
-	case <-s.stop:
-		return nil, net.ErrClosed
-	}
-}
-
-// Close implements net.Listener. The port stays open; other traffic uses it too.
-func (s *streams) Close() error {
-	s.once.Do(func() { close(s.stop) })
-	return nil
-}
-
-// Addr implements net.Listener.
-func (s *streams) Addr() net.Addr { return idAddr(s.t.cfg.ID) }
-
-// Dial implements raft.StreamLayer. A connection to this node itself needs no network.
-func (s *streams) Dial(id raft.ServerAddress, _ time.Duration) (net.Conn, error) {
-	if string(id) != s.t.cfg.ID {
-		return s.t.cfg.Dial(s.t.cfg.Context, mux.Raft, string(id))
-	}
-	near, far := net.Pipe()
-	select {
-	case s.in <- far:
-		return near, nil
-	case <-s.stop:
-		return nil, net.ErrClosed
-	}
-}
 
 // Config of a Transport.
 type Config struct {
@@ -118,6 +61,7 @@ type Transport struct {
 	notices notices
 
 	forwarded forwarded
+	download  atomic.Pointer[download] // the last request of forward, if that was a snapshot
 
 	mu        sync.Mutex
 	progress  map[raft.ServerID]progress
@@ -172,22 +116,6 @@ func (t *Transport) Streams() map[mux.Kind]func(net.Conn, mux.Hello) {
 
 // Consumer implements raft.Transport.
 func (t *Transport) Consumer() <-chan raft.RPC { return t.rpcs }
-
-// forward passes on the requests that came over the library's connections.
-func (t *Transport) forward() {
-	for {
-		select {
-		case rpc := <-t.NetworkTransport.Consumer():
-			select {
-			case t.rpcs <- rpc:
-			case <-t.cfg.Context.Done():
-				return
-			}
-		case <-t.cfg.Context.Done():
-			return
-		}
-	}
-}
 
 // Close implements raft.WithClose.
 func (t *Transport) Close() error {

@@ -1,0 +1,177 @@
+package transport
+
+import (
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"warren/cluster/mux"
+)
+
+// A server's address in Raft's configuration is the node's id. It is resolved when the node is
+// dialled, so a node may return at another address without a change of the configuration.
+
+// idAddr is a node id as a net.Addr.
+type idAddr string
+
+func (idAddr) Network() string  { return "warren" }
+func (a idAddr) String() string { return string(a) }
+
+// streams carry the requests of the library's own transport.
+type streams struct {
+	t    *Transport
+	in   chan net.Conn
+	stop chan struct{}
+	once sync.Once
+
+	senders sync.Map // the node id of each *inbound
+}
+
+func (s *streams) accept(conn net.Conn, h mux.Hello) {
+	conn = &inbound{conn, s}
+	s.senders.Store(conn, h.Node)
+	select {
+	case s.in <- conn:
+	case <-s.stop:
+		_ = conn.Close() // Raft has ended
+	}
+}
+
+// Accept implements net.Listener.
+func (s *streams) Accept() (net.Conn, error) {
+	select {
+	case conn := <-s.in:
+		return conn, nil
+	case <-s.stop:
+		return nil, net.ErrClosed
+	}
+}
+
+// Close implements net.Listener. The port stays open; other traffic uses it too.
+func (s *streams) Close() error {
+	s.once.Do(func() { close(s.stop) })
+	return nil
+}
+
+// Addr implements net.Listener.
+func (s *streams) Addr() net.Addr { return idAddr(s.t.cfg.ID) }
+
+// Dial implements raft.StreamLayer. A connection to this node itself needs no network.
+func (s *streams) Dial(id raft.ServerAddress, _ time.Duration) (net.Conn, error) {
+	if string(id) != s.t.cfg.ID {
+		conn, err := s.t.cfg.Dial(s.t.cfg.Context, mux.Raft, string(id))
+		if err != nil {
+			return nil, err
+		}
+		return outbound{conn}, nil
+	}
+	near, far := net.Pipe()
+	select {
+	case s.in <- far:
+		return near, nil
+	case <-s.stop:
+		return nil, net.ErrClosed
+	}
+}
+
+// An inbound is a connection that another node has opened.
+type inbound struct {
+	net.Conn
+	s *streams
+}
+
+func (c *inbound) Close() error {
+	c.s.senders.Delete(c)
+	return c.Conn.Close()
+}
+
+// disconnect closes the connections from a node.
+func (s *streams) disconnect(node string) {
+	for conn, sender := range s.senders.Range {
+		if sender == node {
+			_ = conn.(*inbound).Close() // its reader gets the error
+		}
+	}
+}
+
+// writeStall bounds one write, which has at most 256 KiB. The library's own deadline grows with a
+// snapshot's size, to hours, and a follower that has returned would get no new snapshot meanwhile.
+const writeStall = 30 * time.Second
+
+// An outbound is a connection to another node.
+type outbound struct{ net.Conn }
+
+func (c outbound) Write(b []byte) (int, error) {
+	_ = c.SetWriteDeadline(time.Now().Add(writeStall)) // on a closed connection the write fails
+	return c.Conn.Write(b)
+}
+
+// readStall is how long the sender of a snapshot may be silent while another request waits.
+const readStall = 500 * time.Millisecond
+
+// A download is a snapshot that this node's Raft reads from the network.
+type download struct {
+	io.Reader
+	sender string
+	since  atomic.Pointer[time.Time] // when the current read began; nil between reads
+}
+
+func (d *download) Read(p []byte) (int, error) {
+	d.since.Store(new(time.Now()))
+	defer d.since.Store(nil)
+	return d.Reader.Read(p)
+}
+
+func (d *download) stalled() bool {
+	since := d.since.Load()
+	return since != nil && time.Since(*since) >= readStall
+}
+
+// forward passes on the requests that came over the library's connections.
+func (t *Transport) forward() {
+	for {
+		select {
+		case rpc := <-t.NetworkTransport.Consumer():
+			var d *download
+			if req, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
+				d = &download{Reader: rpc.Reader, sender: string(req.ID)}
+				rpc.Reader = d
+			}
+			if !t.deliver(rpc) {
+				return
+			}
+			t.download.Store(d)
+		case <-t.cfg.Context.Done():
+			return
+		}
+	}
+}
+
+// deliver hands a request to Raft. It returns false if the node stops first.
+//
+// While Raft reads a snapshot, it takes no request and has no deadline. If the sender froze, this node
+// could neither vote nor follow another leader. So a waiting request aborts a stalled snapshot.
+func (t *Transport) deliver(rpc raft.RPC) bool {
+	select {
+	case t.rpcs <- rpc:
+		return true
+	default:
+	}
+	for {
+		select {
+		case t.rpcs <- rpc:
+			return true
+		case <-t.cfg.Context.Done():
+			return false
+		case <-time.After(readStall / 10):
+		}
+		if d := t.download.Load(); d != nil && d.stalled() {
+			t.cfg.Logger.Warn("aborting a snapshot because its sender is silent", "sender", d.sender)
+			t.streams.disconnect(d.sender)
+		}
+	}
+}
