@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"sync"
@@ -227,6 +228,7 @@ func (p *pipeline) expect() {
 // read collects answers until the connection ends, or Raft gives up the pipeline after one.
 func (p *pipeline) read() {
 	defer p.shut()
+	defer context.AfterFunc(p.t.cfg.Context, p.shut)() // Raft's shutdown would wait for a silent follower
 	for over := false; !over; {
 		var resp raft.AppendEntriesResponse
 		err := readAnswer(p.conn.r, &resp)

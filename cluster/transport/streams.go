@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"io"
 	"net"
 	"sync"
@@ -67,7 +68,7 @@ func (s *streams) Dial(id raft.ServerAddress, _ time.Duration) (net.Conn, error)
 		if err != nil {
 			return nil, err
 		}
-		return outbound{conn}, nil
+		return outbound{conn, context.AfterFunc(s.t.cfg.Context, func() { _ = conn.Close() })}, nil
 	}
 	near, far := net.Pipe()
 	select {
@@ -102,8 +103,17 @@ func (s *streams) disconnect(node string) {
 // snapshot's size, to hours, and a follower that has returned would get no new snapshot meanwhile.
 const writeStall = 30 * time.Second
 
-// An outbound is a connection to another node.
-type outbound struct{ net.Conn }
+// An outbound is a connection to another node. It closes when this node stops, because Raft's
+// shutdown waits for requests to silent nodes.
+type outbound struct {
+	net.Conn
+	unwatch func() bool
+}
+
+func (c outbound) Close() error {
+	c.unwatch()
+	return c.Conn.Close()
+}
 
 func (c outbound) Write(b []byte) (int, error) {
 	_ = c.SetWriteDeadline(time.Now().Add(writeStall)) // on a closed connection the write fails

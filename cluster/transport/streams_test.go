@@ -38,3 +38,22 @@ func TestFollowerVanishesDuringSnapshot(t *testing.T) {
 		}
 	})
 }
+
+// TestStopEndsRequests: a stopping node does not wait for a silent one.
+func TestStopEndsRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		near, _ := net.Pipe()
+		leader := New(Config{
+			ID: "leader", Context: ctx, Logger: hclog.NewNullLogger(),
+			Dial: func(context.Context, mux.Kind, string) (net.Conn, error) { return near, nil },
+		})
+		t.Cleanup(func() { _ = leader.Close() })
+		begin := time.Now()
+		err := leader.AppendEntries("follower", "follower", &raft.AppendEntriesRequest{}, nil)
+		if took := time.Since(begin); err == nil || took > time.Second {
+			t.Errorf("a heartbeat ended after %s with %v", took, err)
+		}
+	})
+}
