@@ -133,7 +133,7 @@ type Timing struct {
 	DiskStall time.Duration // duration of a write after which a leader asks another voter to take over; default 2 s, negative: never
 	DiskFail  time.Duration // duration of a write after which the node fails (OnFail); default 20 s, negative: never
 
-	Ping        time.Duration // between pings to another node; default 500 ms
+	Ping        time.Duration // between pings to another node; default 1 s, or NodeGrace/5 if that is less
 	LinkTimeout time.Duration // silence after which a connection is broken; default 5 s, at least 3×Ping
 	Dial        time.Duration // limit to connect and greet; default 2 s
 
@@ -175,7 +175,7 @@ func (t Timing) withDefaults() Timing {
 	if t.DiskFail == 0 {
 		t.DiskFail = 20 * time.Second
 	}
-	def(&t.Ping, 500*time.Millisecond)
+	def(&t.Ping, min(time.Second, t.NodeGrace/5))
 	def(&t.LinkTimeout, 5*time.Second)
 	t.LinkTimeout = max(t.LinkTimeout, 3*t.Ping)
 	def(&t.Dial, 2*time.Second)

@@ -45,7 +45,7 @@ var allowedImports = map[string][]string{
 	"cluster":             {"cluster/..."},
 	"cluster/clustertest": {"cluster/..."},
 	"node/shovel":         {},
-	"node/alarm":          {},
+	"node/alarm":          {"cluster/pulse"},
 	"node/guard":          {"fsm", "fsm/access"},
 	"node/session":        {"node/status", "fsm/access", "fsm/command", "protocol/wire"},
 	"node/direct":         {"node/session", "cluster/members", "fsm"},

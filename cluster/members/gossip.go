@@ -21,6 +21,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"warren/cluster/mux"
+	"warren/cluster/pulse"
 )
 
 // gossipLabel precedes every packet and stream of gossip, so that those of other programs are
@@ -68,11 +69,11 @@ func startGossip(m *Members) (*gossip, error) {
 	conf.ProbeInterval = 2 * time.Second         // links detect failed members, so probes can be rare
 	conf.SuspicionMult = 2
 	conf.ProbeTimeout = 300 * time.Millisecond
-	conf.PushPullInterval = 10 * time.Second
 	conf.GossipToTheDeadTime = 10 * time.Second
 	conf.DeadNodeReclaimTime = time.Millisecond
 	var err error
 	if conf.Keyring, err = gossipKeys(m.cfg.Secrets); err == nil {
+		time.Sleep(pulse.Until(conf.GossipInterval / 4)) // its tickers then share the default pulse's beats
 		g.list, err = memberlist.Create(conf)
 	}
 	if err != nil {

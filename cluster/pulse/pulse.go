@@ -30,8 +30,16 @@ type Ticker struct {
 // New returns a pulse that beats while Run runs.
 func New(step time.Duration) *Pulse { return &Pulse{step: step} }
 
+// Until returns the time until the wall clock next shows a multiple of period. A pulse beats at such
+// moments, so timers without access to it can share its wake-ups, as can other nodes on the machine.
+func Until(period time.Duration) time.Duration {
+	now := time.Now()
+	return now.Truncate(period).Add(period).Sub(now)
+}
+
 // Run beats until ctx ends.
 func (p *Pulse) Run(ctx context.Context) {
+	Pause(ctx, Until(p.step))
 	tick := time.NewTicker(p.step)
 	defer tick.Stop()
 	for {

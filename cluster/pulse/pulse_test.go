@@ -19,7 +19,7 @@ func TestTogether(t *testing.T) {
 		short, long, late := p.Every(0), p.Every(290*time.Millisecond), p.Every(time.Second)
 		defer short.Stop()
 		defer late.Stop()
-		begin := time.Now()
+		begin := time.Now().Add(70 * time.Millisecond) // the wall clock's next multiple of the step
 		for i := 1; i <= 6; i++ {
 			if at := (<-short.C).Sub(begin); at != time.Duration(i)*100*time.Millisecond {
 				t.Errorf("tick %d after %v", i, at)

@@ -42,7 +42,7 @@ const (
 	notifyBeside = 16 << 10
 	// repeatEvery is how often an idle pipeline sends a request, to detect a broken connection or a
 	// follower with a newer term.
-	repeatEvery = time.Second
+	repeatEvery = 2 * time.Second
 )
 
 var errPipelineOver = errors.New("pipeline is over")

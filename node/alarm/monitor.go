@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"warren/cluster/pulse"
 )
 
 const (
@@ -108,7 +110,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(interval(s)):
+		case <-time.After(pulse.Until(interval(s))):
 		case <-m.wake:
 		}
 		m.measure()
