@@ -153,8 +153,9 @@ const leases = 5
 // Lease is how long a leader may believe that it leads after another one was elected.
 func (t Timing) Lease() time.Duration { return leases * t.withDefaults().Heartbeat }
 
-// beat is how often a node looks whether it has heard of the leader.
-func (t Timing) beat() time.Duration { return t.withDefaults().Heartbeat / 4 }
+// beat is how often a node looks whether it has heard of the leader. Pings need beats too, so a long
+// Heartbeat must not make them rare.
+func (t Timing) beat() time.Duration { return min(t.withDefaults().Heartbeat, time.Second) / 4 }
 
 // NewPulse returns a Pulse for a cluster with this timing.
 func NewPulse(t Timing) *pulse.Pulse { return pulse.New(t.beat()) }

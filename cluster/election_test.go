@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -210,4 +211,17 @@ func (s hangingSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, er
 		io.Reader
 		io.Closer
 	}{io.MultiReader(io.LimitReader(r, meta.Size/2), &busySnapshot{r, s.hang}), r}, nil
+}
+
+// TestLongHeartbeatKeepsThePulse: pings leave with the pulse, and links break without them.
+func TestLongHeartbeatKeepsThePulse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := cluster.NewPulse(cluster.Timing{Heartbeat: time.Minute})
+		tick := p.Every(0)
+		go p.Run(t.Context())
+		first := <-tick.C
+		if step := (<-tick.C).Sub(first); step >= time.Second {
+			t.Errorf("the pulse beats every %s", step)
+		}
+	})
 }
