@@ -34,8 +34,8 @@ func TestReplacedByCopy(t *testing.T) {
 	nodes[2] = ct.Open(t, cfg)
 	ct.WaitLeader(t, nodes...)
 	ct.Put(t, nodes[2], ct.Batch(2, 16))
-	ct.Eventually(t, "the entry on the copy", hasAll(nodes[2], 2, 3)) // With equal logs, a new copy ends too.
-	net.Heal()
+	ct.Eventually(t, "the entry on the copy", hasAll(nodes[2], 2, 3))
+	net.HealExcept(ip(3)) // Only the others can tell the original. TestStaleDirectory lets the two meet.
 	<-failed
 	original.KillFailed(members.ErrReplaced)
 	ct.WaitLeader(t, nodes...)

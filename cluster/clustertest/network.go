@@ -3,6 +3,7 @@ package clustertest
 import (
 	"context"
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -87,10 +88,13 @@ func (n *Network) Refuse(from, to string) {
 }
 
 // Heal ends all cuts and refusals.
-func (n *Network) Heal() {
+func (n *Network) Heal() { n.HealExcept("") }
+
+// HealExcept is Heal, but the cuts to and from one host remain.
+func (n *Network) HealExcept(host string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	clear(n.cut)
+	maps.DeleteFunc(n.cut, func(p path, _ bool) bool { return p.from != host && p.to != host })
 	clear(n.refused)
 	n.changed.Broadcast()
 	for c := range n.conns {
