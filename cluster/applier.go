@@ -57,3 +57,11 @@ func (m *applier) Snapshot() (raft.FSMSnapshot, error) {
 }
 
 func (m *applier) Restore(r io.ReadCloser) error { return m.fsm.Restore(r) }
+
+// committed is called with the last entry of each commit, before the entries are applied.
+func (c *Cluster) committed(index, term uint64) {
+	c.transport.Committed(index, term)
+	if last, _ := c.store.Log.LastIndex(); index >= last { // it never fails
+		c.submitter.committed()
+	}
+}

@@ -130,7 +130,9 @@ func (c *Cluster) open() (err error) {
 	c.elections = newElections(c)
 	c.losses = &lossWatch{c: c}
 	c.store.Log.Lead(raftView{c}.Leads, c.transport.Written)
-	fsm := &applier{fsm: c.cfg.FSM, onDisk: c.store.Log.WaitOnDisk, committed: c.transport.Committed, config: c.losses.configured}
+	c.submitter = newSubmitter(c)
+	undo = append(undo, func() error { <-c.submitter.stop(); return nil })
+	fsm := &applier{fsm: c.cfg.FSM, onDisk: c.store.Log.WaitOnDisk, committed: c.committed, config: c.losses.configured}
 	r, err := raft.NewRaft(c.raftConfig(), fsm, c.store.Log, c.store.Stable, c.cfg.SnapshotStore, c.transport)
 	if err != nil {
 		return fmt.Errorf("start raft: %w", err)
@@ -140,8 +142,6 @@ func (c *Cluster) open() (err error) {
 	if err := c.bootstrap(); err != nil {
 		return fmt.Errorf("bootstrap: %w", err)
 	}
-	c.submitter = newSubmitter(c)
-	undo = append(undo, func() error { <-c.submitter.stop(); return nil })
 
 	if err := c.members.Start(c.service()); err != nil {
 		return err

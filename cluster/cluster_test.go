@@ -139,7 +139,7 @@ func patientCluster(t *testing.T) []*ct.Node {
 	for i, a := range addrs {
 		nodes = append(nodes, ct.Open(t, cluster.Config{
 			ID: fmt.Sprintf("n%d", i), BindAddr: a, Join: addrs, Expect: 3,
-			Patience: func(b []byte) time.Duration { return time.Duration(ct.Number(b)%3) * 3 * time.Millisecond },
+			Inspect: func(b []byte) (int, time.Duration) { return 1, time.Duration(ct.Number(b)%3) * 3 * time.Millisecond },
 		}))
 	}
 	ct.WaitLeader(t, nodes...)

@@ -51,9 +51,10 @@ type Config struct {
 	// holds a lock.
 	Prepare func(batch []byte)
 
-	// Patience returns how long after the last entry of the log the leader may hold a batch, to write
-	// it together with others. May be nil.
-	Patience func(batch []byte) time.Duration
+	// Inspect returns the number of commands in a batch, and its patience: how long after the log's
+	// rest the leader may still hold it for a shared write (see pacer). A batch without patience is
+	// written at once, as are all batches if Inspect is nil.
+	Inspect func(batch []byte) (commands int, patience time.Duration)
 
 	// Secrets protect the port: each node must know one of them. A node proves the first one and
 	// accepts all. To change the secret, add the new one as second on all nodes, then make it the

@@ -24,12 +24,11 @@ type submitter struct {
 	mu        sync.Mutex
 	arrived   *sync.Cond // changes of the fields below
 	queue     []submission
-	held      bool        // everything in the queue has patience
-	heldUntil time.Time   // when the first of it has no more
-	holdTimer *time.Timer // fires then
-	inflight  []entered   // Raft has them, and await has not looked at them
-	open      int         // how many Raft has not answered
-	lastEntry time.Time   // when the last one went to Raft
+	held      time.Duration // the least patience in the queue; 0: the queue is due
+	holdTimer *time.Timer   // fires when that patience ends
+	pacer     pacer
+	inflight  []entered // Raft has them, and await has not looked at them
+	open      int       // how many Raft has not answered
 	stopped   bool
 	ended     bool // inflight remains empty
 }
@@ -61,6 +60,8 @@ type submission struct {
 	from  *source
 	id    uint64
 	batch []byte
+
+	commands int // in the batch; set by put
 }
 
 type entered struct {
@@ -76,9 +77,6 @@ const (
 	// answersEvery is how often answers are collected. A proposer sees its batches applied earlier,
 	// and needs the answer only if that fails.
 	answersEvery = 5 * time.Millisecond
-	// leastHeld is the shortest time for which the first batch waits for others. Timers are late by up
-	// to a millisecond, so a shorter time would hold the batch until the next one comes.
-	leastHeld = 750 * time.Microsecond
 )
 
 func newSubmitter(c *Cluster) *submitter {
@@ -95,8 +93,11 @@ func newSubmitter(c *Cluster) *submitter {
 // put takes over a batch. It never blocks. If the batch goes to Raft
 // at once, it does not call back.
 func (s *submitter) put(sub submission) {
-	patience := s.patience(sub.batch)
-	if patience == 0 && s.atOnce(sub) {
+	var patience time.Duration
+	if s.c.cfg.Inspect != nil {
+		sub.commands, patience = s.c.cfg.Inspect(sub.batch)
+	}
+	if patience > 0 && s.hold(sub, patience) || s.atOnce(sub) {
 		return
 	}
 	s.mu.Lock()
@@ -107,41 +108,41 @@ func (s *submitter) put(sub submission) {
 		return
 	}
 	s.queue = append(s.queue, sub)
-	if end := time.Now().Add(patience); patience > 0 && (s.held || len(s.queue) == 1) {
-		if !s.held || end.Before(s.heldUntil) {
-			s.held, s.heldUntil = true, end
-			s.holdTimer.Reset(patience)
-		}
-		s.mu.Unlock()
-		return
-	}
-	s.held = false
+	s.held = 0
 	s.mu.Unlock()
 	s.arrived.Broadcast()
 }
 
-// patience returns how long a batch may wait for others.
-func (s *submitter) patience(batch []byte) time.Duration {
-	if s.c.cfg.Patience == nil {
-		return 0
-	}
-	most := s.c.cfg.Patience(batch)
-	if most == 0 {
-		return 0
-	}
+// hold queues a batch for a later write, unless the batch is due or the queue is.
+func (s *submitter) hold(sub submission, patience time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	left := max(0, most-time.Since(s.lastEntry))
-	if left < leastHeld && !s.held {
-		return 0
+	left := s.pacer.left(time.Now(), patience)
+	if left <= leastHeld || s.stopped || len(s.queue) > 0 && s.held == 0 {
+		return false
 	}
-	return left
+	s.queue = append(s.queue, sub)
+	if s.held == 0 || patience < s.held {
+		s.held = patience
+		s.holdTimer.Reset(left)
+	}
+	return true
+}
+
+// committed is called when the whole log is committed.
+func (s *submitter) committed() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	if s.pacer.committed(now); s.held > 0 {
+		s.holdTimer.Reset(s.pacer.left(now, s.held))
+	}
 }
 
 // releaseHeld puts batches in the log that no other batch has joined in time.
 func (s *submitter) releaseHeld() {
 	s.mu.Lock()
-	s.held = false
+	s.held = 0
 	s.mu.Unlock()
 	s.arrived.Broadcast()
 }
@@ -154,13 +155,14 @@ func (s *submitter) atOnce(sub submission) bool {
 	}
 	defer s.entering.Unlock()
 	s.mu.Lock()
-	free := (len(s.queue) == 0 || s.held) && s.open+len(s.queue) < fewInFlight && !s.stopped
+	free := (len(s.queue) == 0 || s.held > 0) && s.open+len(s.queue) < fewInFlight && !s.stopped
 	if !free || !s.mayEnter(sub) || slices.ContainsFunc(s.queue, func(w submission) bool { return w.from.hasFailed() }) {
 		s.mu.Unlock()
 		return false
 	}
 	todo := s.queue
-	s.queue, s.held = nil, false
+	s.queue, s.held = nil, 0
+	s.holdTimer.Stop()
 	s.mu.Unlock()
 	for _, w := range todo {
 		s.enter(w)
@@ -173,7 +175,7 @@ func (s *submitter) submit() {
 	defer s.wg.Done()
 	for {
 		s.mu.Lock()
-		for (len(s.queue) == 0 || s.held) && !s.stopped {
+		for (len(s.queue) == 0 || s.held > 0) && !s.stopped {
 			s.arrived.Wait()
 		}
 		s.mu.Unlock()
@@ -189,7 +191,8 @@ func (s *submitter) takeQueue() bool {
 	defer s.entering.Unlock()
 	s.mu.Lock()
 	todo, stopped := s.queue, s.stopped
-	s.queue, s.held = nil, false
+	s.queue, s.held = nil, 0
+	s.holdTimer.Stop()
 	if stopped && len(todo) == 0 {
 		s.ended = true
 		s.arrived.Broadcast()
@@ -224,12 +227,14 @@ func (s *submitter) enter(sub submission) {
 	if s.c.cfg.Prepare != nil {
 		s.c.cfg.Prepare(sub.batch)
 	}
+	s.mu.Lock()
+	s.pacer.entered(time.Now(), sub.commands) // before Raft can commit it
+	s.mu.Unlock()
 	entry := raft.Log{Data: sub.batch, Extensions: transport.Origin(sub.from.follower, sub.id, sub.batch)}
 	w := entered{submission: sub, future: s.c.raftNow().ApplyLog(entry, 0)}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.open++
-	s.lastEntry = time.Now()
 	if s.inflight = append(s.inflight, w); len(s.inflight) == 1 {
 		s.arrived.Broadcast()
 	}

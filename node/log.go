@@ -1,6 +1,8 @@
 package node
 
 import (
+	"time"
+
 	"fmt"
 	"slices"
 
@@ -15,6 +17,12 @@ import (
 func (n *Node) stamp(batch []byte) {
 	command.Stamp(batch, n.clock.Stamp(), n.proposer.Epoch())
 	command.StampLeases(batch, n.clock.LeaseTime())
+}
+
+// inspect runs on the leader as a batch arrives.
+func inspect(batch []byte) (commands int, patience time.Duration) {
+	commands, ms := command.Inspect(batch)
+	return commands, time.Duration(ms) * time.Millisecond
 }
 
 // submit sends a batch to the log.

@@ -320,7 +320,7 @@ func (n *Node) clusterConfig() cluster.Config {
 		Secrets:       n.cfg.ClusterSecrets,
 		FSM:           n.replica,
 		Prepare:       n.stamp,
-		Patience:      func(batch []byte) time.Duration { return time.Duration(command.Patience(batch)) * time.Millisecond },
+		Inspect:       inspect,
 		Tags:          map[string]string{"amqp": n.AMQPAddr(), "http": n.HTTPAddr(), "version": n.cfg.Version, leader.VersionTag: strconv.FormatUint(n.cfg.newest, 10)},
 		SnapshotStore: n.disk, Shorten: n.shorten,
 		DiskLow:       func() bool { return n.monitor.State().Raised&alarm.Disk != 0 },

@@ -9,7 +9,7 @@ import (
 )
 
 // timerSlack is how late the kernel may end a sleep, in nanoseconds. The default is 50 µs.
-const timerSlack = 1e6
+const timerSlack = 2e6
 
 // relaxTimers lets the kernel end the sleeps of this process up to timerSlack late. While a system
 // call such as fsync is under way, Go's runtime looks 20 µs later whether it still is, again and

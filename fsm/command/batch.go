@@ -96,20 +96,20 @@ func StampLeases(batch []byte, ms int64) {
 	binary.BigEndian.PutUint64(batch[leaseTimeAt:], uint64(ms))
 }
 
-// SetPatience marks a batch whose results no client waits for: the leader may hold it for so many
-// milliseconds after the last log entry, and write it together with others. It takes the place of
-// the leader's clock, which is far larger.
+// SetPatience marks a batch whose results no client waits for: the leader may hold it for about so
+// many milliseconds, and write it together with others. It takes the place of the leader's clock,
+// which is far larger.
 func SetPatience(batch []byte, ms uint64) { binary.BigEndian.PutUint64(batch[stampAt:], ms) }
 
-// Patience returns what SetPatience has set, or 0.
-func Patience(batch []byte) (ms uint64) {
+// Inspect returns the number of commands in a batch, and what SetPatience has set or 0.
+func Inspect(batch []byte) (commands int, patience uint64) {
 	if len(batch) < BatchHeader {
-		return 0
+		return 0, 0
 	}
-	if ms = binary.BigEndian.Uint64(batch[stampAt:]); ms > maxPatience {
-		return 0
+	if ms := binary.BigEndian.Uint64(batch[stampAt:]); ms <= maxPatience {
+		patience = ms
 	}
-	return ms
+	return int(binary.BigEndian.Uint32(batch[countAt:])), patience
 }
 
 const maxPatience = 1000

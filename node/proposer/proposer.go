@@ -106,8 +106,6 @@ type Proposer struct {
 	pending int             // bytes of open, closed and flight
 	waiting []chan struct{} // for room, in the order in which they came
 
-	crowdedUntil time.Time // see crowd
-
 	leader     bool      // there is a leader
 	leaderLost time.Time // when it ceased to be
 	opening    bool      // an EpochOpen is under way
@@ -186,7 +184,7 @@ func (p *Proposer) Close() {
 
 // newBatch returns an empty batch that uses the memory of buf.
 func newBatch(buf []byte) *batch {
-	return &batch{patience: Late, buf: command.NewBatch(buf[:0], 0, 0)}
+	return &batch{patience: late, buf: command.NewBatch(buf[:0], 0, 0)}
 }
 
 // closeOpen returns the open batch and opens the next one in the same buffer. The closed batch gets
@@ -373,7 +371,7 @@ func (p *Proposer) Applied(epoch, number uint64) []command.Waiter {
 	if more {
 		p.signal()
 	}
-	if p.cfg.OnCommit != nil && b.patience < Late {
+	if p.cfg.OnCommit != nil && b.patience < late {
 		p.cfg.OnCommit(took)
 	}
 	return b.waiters

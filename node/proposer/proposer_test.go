@@ -57,7 +57,7 @@ func (l *fakeLog) submit(batch []byte, done func(bool)) {
 	copied := append([]byte(nil), batch...)
 	l.mu.Lock()
 	l.inFlight++
-	if command.Patience(copied) > 0 {
+	if _, patience := command.Inspect(copied); patience > 0 {
 		l.patient++
 	}
 	l.most = max(l.most, l.inFlight)

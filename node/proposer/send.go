@@ -94,7 +94,7 @@ func (p *Proposer) take() ([]byte, uint64) {
 	command.SetNumber(b.buf, p.epoch, b.number)
 	b.sent = true
 	b.proposed = time.Now()
-	p.setPatience(b)
+	b.setPatience()
 	if len(p.flight) == 0 {
 		p.progress = b.proposed
 	}

@@ -31,8 +31,8 @@ type Flow struct {
 	spread spread
 
 	waits     bool      // the client seems to wait for the outcomes of what it publishes now
-	last      time.Time // its last publish, while it waits
-	hasToWait int       // how often it has to wait before it seems to again
+	last      time.Time // its last publish before an outcome arrived
+	hasToWait int       // how often it must publish promptly to count as waiting
 
 	room    <-chan struct{} // the proposer is full, and closes this when the session may propose again
 	unasked int             // commands until the proposer is asked again
@@ -87,8 +87,9 @@ func (f *Flow) AnyProposed() bool { return f.head < len(f.sizes) }
 func (f *Flow) AnyDirect() bool { return f.directs > 0 }
 
 // A client that waits for the outcomes of what it has published, one message or several, sends more
-// at most thinkTime after the last outcome, and without pauses. After a pause, it counts as waiting
-// again when it has waited waitsAfter times.
+// at most thinkTime after the last outcome, and without pauses. Other clients do so by chance, and one
+// of them would end the batching for all. So a client must make up for each late publish with a prompt
+// one, and for a pause with waitsAfter of them. It never owes more than that.
 const (
 	thinkTime  = time.Millisecond
 	pause      = thinkTime / 2
@@ -101,9 +102,12 @@ func (f *Flow) clientWaits() bool {
 	switch {
 	case !f.AnyProposed():
 		f.last = time.Now()
-		f.waits = f.hasToWait == 0 && f.socket.sinceSent() < thinkTime
-		f.hasToWait = max(f.hasToWait-1, 0)
-	case !f.waits:
+		if f.socket.sinceSent() < thinkTime {
+			f.hasToWait = max(f.hasToWait-1, 0)
+		} else {
+			f.hasToWait = min(f.hasToWait+1, waitsAfter)
+		}
+		f.waits = f.hasToWait == 0
 	case f.head > 0: // it sends more although it has only some outcomes
 		f.waits = false
 	default:

@@ -120,9 +120,15 @@ func TestPublishOfWaitingClient(t *testing.T) {
 			{pause + 1, 0, 0, 1, 0}, // a pause
 			{0, 3, 0, 1, 0},
 			{0, 1, 0, 1, 0},
+			{pause + 1, 0, 0, 1, 0}, // another pause: it starts over
+			{0, 2, 0, 1, 0},
 			{0, 1, 0, 1, 0},
 			{0, 1, 0, 1, 0},
 			{0, 1, 0, 1, 1}, // it has waited often enough
+			{0, 1, thinkTime, 1, 0},
+			{0, 1, thinkTime, 1, 0},
+			{0, 1, 0, 1, 0}, // a slow publisher that is prompt by chance
+			{0, 1, 0, 1, 1},
 		} {
 			time.Sleep(c.after)
 			if f.LoggedDone(c.outcomes); c.outcomes > 0 || i == 0 {
