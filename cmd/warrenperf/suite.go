@@ -49,8 +49,8 @@ Rows:
 				return errors.New("no target is given: --target NAME=URI,URI")
 			case plan.Runs < 1 || plan.Runs > 1000:
 				return errors.New("--runs must be from 1 to 1000")
-			case ceiling < 0:
-				return errors.New("--ceiling must not be negative")
+			case ceiling < 0 || plan.Commit < 0:
+				return errors.New("--ceiling and --commit must not be negative")
 			case !(seconds > 0) || seconds > 1e6 || warmup < 0 || warmup > 1e6:
 				return errors.New("--time must be more than 0, --warmup at least 0, both at most 1e6 seconds")
 			}
@@ -78,6 +78,7 @@ Rows:
 	f.Uint64Var(&plan.Messages, "messages", 200_000, "`N` messages of the backlog")
 	f.DurationVar(&plan.Settle, "settle", 10*time.Second, "`DURATION` without load before memory is measured")
 	f.Float64Var(&ceiling, "ceiling", 0, "`MB/S` that Raft reaches without a broker (deploy/bench measures it), to compare the row 16k with")
+	f.Float64Var(&plan.Commit, "commit", 0, "`MS` that Raft takes for a commit without a broker (deploy/bench measures it); a call's goal is the peer's time plus this")
 	f.BoolVarP(&verbose, "verbose", "v", false, "print a line of progress every second")
 	f.StringVar(&file, "json-file", "", "also write the result to `FILE` as JSON")
 	f.BoolVar(&out.json, "json", false, "print the result as JSON")

@@ -6,8 +6,8 @@
 #   PEER_NAME   its name in the table; default: peer
 #   BENCH_BIN, BENCH_DATA, BENCH_PORT   see cluster.sh
 #
-# With the rows of 16 KiB it first measures what Raft reaches on this disk without a
-# broker, where the go command is found. Without --rows, it ends with the restart of start.sh.
+# For the rows of 16 KiB and of calls, it first measures Raft without a broker on this disk, if Go is
+# installed. Without --rows, it ends with the restart of start.sh.
 #
 # Arguments go to warrenperf suite: --rows 16b,rpc --time 10 --runs 5 --json-file paired.json
 set -eu
@@ -16,27 +16,21 @@ set -eu
 check_bench
 mkdir -p "$data"
 
-# ceiling prints MB/s, or nothing.
-ceiling() {
-	BENCH_DATA=$(cd "$data" && pwd) go test -buildvcs=false -run '^$' -bench RaftCeiling -benchtime 3s ./deploy/bench |
-		awk '/MB\/s/ { for (i = 2; i <= NF; i++) if ($i == "MB/s") print $(i - 1) }'
+# raft BENCHMARK UNIT prints a result of ceiling_test.go, or nothing.
+raft() {
+	command -v go >/dev/null && [ -f deploy/bench/ceiling_test.go ] || return 0
+	BENCH_DATA=$(cd "$data" && pwd) go test -buildvcs=false -run '^$' -bench "$1" -benchtime 3s ./deploy/bench |
+		awk -v unit="$2" '{ for (i = 2; i <= NF; i++) if ($i == unit) print $(i - 1) }'
 }
 rows=$*
 case $rows in
 *--rows*) ;;
-*) rows=16k ;;
+*) rows=16k,rpc ;;
 esac
-case $rows in
-*16k*)
-	if command -v go >/dev/null && [ -f deploy/bench/ceiling_test.go ]; then
-		mbs=$(ceiling)
-		if [ -n "$mbs" ]; then
-			echo "Raft without a broker: $mbs MB/s" >&2
-			set -- --ceiling "$mbs" "$@"
-		fi
-	fi
-	;;
-esac
+case $rows in *16k*) ceiling=$(raft RaftCeiling MB/s) ;; *) ceiling= ;; esac
+case $rows in *rpc*) commit=$(raft RaftCommit p50-ms) ;; *) commit= ;; esac
+echo "Raft without a broker: ${ceiling:--} MB/s, ${commit:--} ms for a commit" >&2
+set -- --ceiling "${ceiling:-0}" --commit "${commit:-0}" "$@"
 
 start_cluster 3
 # "warren dev" polls its nodes over HTTP, which would count as their idle CPU.

@@ -22,6 +22,8 @@ type Figure struct {
 	Unit  string
 	Goal  float64 // of value / peer's value; 0: none
 	Lower bool    // lower is better: the goal is an upper bound
+
+	plusCommit bool // the goal is the peer's value plus Plan.Commit
 }
 
 // met reports whether a ratio reaches the goal.
@@ -200,6 +202,7 @@ func light(rate float64, producers int, cpu float64) Row {
 			{Name: about + ": CPU", Unit: cores, Goal: cpu, Lower: true},
 			{Name: about + ": confirm p50", Unit: millis, Goal: 1, Lower: true},
 			{Name: about + ": confirm p99", Unit: millis, Goal: 1, Lower: true},
+			{Name: about + ": consumed", Unit: perSecond}, // a broker that falls behind uses less CPU
 		},
 		run: func(ctx context.Context, s Setup) ([]float64, error) {
 			o := s.options()
@@ -216,7 +219,7 @@ func light(rate float64, producers int, cpu float64) Row {
 			if len(r.CPU.PIDs) == 0 {
 				return nil, errNoProcess
 			}
-			return []float64{r.CPU.Servers, ms(r.Confirm.P50), ms(r.Confirm.P99)}, nil
+			return []float64{r.CPU.Servers, ms(r.Confirm.P50), ms(r.Confirm.P99), r.Acked}, nil
 		},
 	}
 }
@@ -287,7 +290,7 @@ func ms(d load.Millis) float64 { return time.Duration(d).Seconds() * 1e3 }
 func calls(name, about string, direct bool) Row {
 	return Row{
 		Name: name, About: about,
-		Figures: []Figure{{Name: about + ": p50", Unit: millis, Goal: 2, Lower: true}},
+		Figures: []Figure{{Name: about + ": p50", Unit: millis, Lower: true, plusCommit: true}},
 		run: func(ctx context.Context, s Setup) ([]float64, error) {
 			o := load.RPCOptions{Options: s.options(), Clients: 1, Servers: 1, DirectReplyTo: direct}
 			o.Quorum, o.Persistent, o.Size, o.QoS = false, false, 16, 0

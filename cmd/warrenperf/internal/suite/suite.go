@@ -41,6 +41,7 @@ type Plan struct {
 	Targets []Target // the first is compared with each of the others
 	Runs    int      // how often each row runs on each target, in turn
 	Ceiling float64  // bytes a second that Raft reaches without a broker; 0: unknown
+	Commit  float64  // milliseconds that Raft takes for one small entry without a broker; 0: unknown
 	Log     io.Writer
 }
 
@@ -101,7 +102,7 @@ func Run(ctx context.Context, p Plan) (*Result, error) {
 	for _, row := range p.Rows {
 		var lines []Line
 		for _, f := range row.Figures {
-			lines = append(lines, Line{Row: row.Name, Figure: f.Name, Unit: f.Unit, Goal: f.goal(), Once: row.once, Runs: make([][]float64, len(p.Targets))})
+			lines = append(lines, Line{Row: row.Name, Figure: f.Name, Unit: f.Unit, Once: row.once, Runs: make([][]float64, len(p.Targets))})
 		}
 		runs := p.Runs
 		if row.once {
@@ -111,6 +112,11 @@ func Run(ctx context.Context, p Plan) (*Result, error) {
 			p.runRow(ctx, row, n, runs, r, lines)
 		}
 		for i, f := range row.Figures {
+			if f.plusCommit && p.Commit > 0 && len(p.Targets) > 1 {
+				if peer := median(lines[i].Runs[1]); peer > 0 {
+					f.Goal = (peer + p.Commit) / peer
+				}
+			}
 			lines[i].conclude(f)
 		}
 		if v := lines[0].Median[0]; p.Ceiling > 0 && row.Name == largeRow && v != missing {
@@ -147,6 +153,7 @@ func (p *Plan) runRow(ctx context.Context, row Row, n, runs int, r *Result, line
 
 // conclude computes medians and ratios of the runs.
 func (l *Line) conclude(f Figure) {
+	l.Goal = f.goal()
 	for i, runs := range l.Runs {
 		l.Median = append(l.Median, median(runs))
 		if i == 0 {

@@ -84,8 +84,10 @@ func TestRatiosArePaired(t *testing.T) {
 		{Figure{Name: "f", Unit: "u", Goal: 1}, []float64{3, missing, 8, 4}, 2, 2, "yes", "| 5.5 | 4 | 2 | 2–2 |", true},
 		{Figure{Name: "f", Unit: "u", Goal: 1}, []float64{3, missing}, 1, missing, "", "| 3 | – | – | – | ≥ 1 |  |", true},
 		{Figure{Name: "f", Unit: "u"}, []float64{3, 1}, 1, 3, "", "| 3 | 1 | 3 | 3–3 |  |  |", false},
+		{Figure{Name: "f", Unit: "u", Lower: true, plusCommit: true}, []float64{3, 2}, 1, 1.5, "yes", "≤ 1.5 | reached |", false},
+		{Figure{Name: "f", Unit: "u", Lower: true, plusCommit: true}, []float64{6, 4}, 1, 1.5, "no", "≤ 1.25 | missed |", false},
 	} {
-		plan := Plan{Rows: []Row{fixed(c.figure, c.values...)}, Runs: c.runs, Log: &bytes.Buffer{}, Targets: []Target{{Name: "a", URIs: make([]client.Endpoint, 1)}, {Name: "b", URIs: make([]client.Endpoint, 1)}}}
+		plan := Plan{Rows: []Row{fixed(c.figure, c.values...)}, Runs: c.runs, Commit: 1, Log: &bytes.Buffer{}, Targets: []Target{{Name: "a", URIs: make([]client.Endpoint, 1)}, {Name: "b", URIs: make([]client.Endpoint, 1)}}}
 		r, err := Run(t.Context(), plan)
 		if err != nil {
 			t.Fatal(err)
