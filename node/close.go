@@ -52,7 +52,9 @@ func (n *Node) Close(ctx context.Context) error {
 	n.stop()
 	wait(ctx, closeSessions, &n.clients)
 	n.directs.Close()
-	// The epoch ends now, without a timeout.
+	// The epoch ends now, without a timeout. That bypasses the proposer, so it would overtake
+	// acknowledgements and publishes that are still held or must be sent to the new leader.
+	n.proposer.Flush(ctx, closeEpoch)
 	if epoch := n.proposer.Epoch(); epoch != 0 {
 		select {
 		case <-leader.Propose(n.cluster, &command.EpochRemove{Epoch: epoch}):

@@ -160,8 +160,12 @@ func (n *Node) traceVHosts(m *fsm.Machine) {
 func (n *Node) waitWired() bool {
 	select {
 	case <-n.wired:
-		return true
 	case <-n.stopped:
+	}
+	select {
+	case <-n.wired: // also while the node stops: its last commands must reach the new leader
+		return true
+	default:
 		return false
 	}
 }

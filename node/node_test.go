@@ -256,3 +256,36 @@ func wantNoLeaks(t *testing.T, before goleak.Option) {
 	t.Helper()
 	goleak.VerifyNone(t, before, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
 }
+
+// TestCloseKeepsAcknowledgements stops the leader while it holds acknowledgements of its own client.
+// The end of its epoch must not overtake them, or their messages would be redelivered.
+func TestCloseKeepsAcknowledgements(t *testing.T) {
+	const messages = 20
+	nodes := openAll(t, func(int, *Config) {})
+	at := leaderOf(t, nodes)
+	other, publisher := dial(t, nodes[(at+1)%3])
+	defer other.Close()
+	if _, err := publisher.QueueDeclare("q", true, false, false, false, nil); err != nil {
+		t.Fatal(err)
+	}
+	_, consumer := dial(t, nodes[at])
+	deliveries, err := consumer.Consume("q", "", false, false, false, false, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range messages {
+		if err := publisher.Publish("", "q", false, false, amqp.Publishing{}); err != nil {
+			t.Fatal(err)
+		}
+		if err := (<-deliveries).Ack(false); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := consumer.Qos(0, 0, false); err != nil { // the node has read the last one
+		t.Fatal(err)
+	}
+	stop(t, nodes[at])
+	if q, err := publisher.QueueDeclarePassive("q", true, false, false, false, nil); err != nil || q.Messages != 0 || q.Consumers != 0 {
+		t.Errorf("after the stop: %+v, %v; want an empty queue without consumers", q, err)
+	}
+}

@@ -71,7 +71,7 @@ func openAll(t *testing.T, edit func(i int, cfg *Config)) []*Node {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() {
-			if n != nil {
+			if !n.closing {
 				stop(t, n)
 			}
 		})

@@ -1,6 +1,7 @@
 package proposer
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -30,6 +31,19 @@ func (p *Proposer) Send() {
 		p.unsent.Store(false)
 		p.send()
 		p.sending.Unlock()
+	}
+}
+
+// Flush sends all proposed commands, and waits until they are applied or the timeout expires.
+func (p *Proposer) Flush(ctx context.Context, timeout time.Duration) {
+	for end := time.Now().Add(timeout); ctx.Err() == nil && time.Now().Before(end); time.Sleep(time.Millisecond) {
+		p.mu.Lock()
+		done := p.pending == 0
+		p.mu.Unlock()
+		if done {
+			return
+		}
+		p.signal() // a resend may be due, and Tick may have stopped
 	}
 }
 
