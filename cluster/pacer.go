@@ -15,8 +15,8 @@ type pacer struct {
 const (
 	// Each command of a commit lengthens the rest by 1/restShare of the commit's duration, up to
 	// restCommands: a full write predicts that more commands are coming.
-	restShare    = 5
-	restCommands = 6
+	restShare    = 4
+	restCommands = 5
 	// maxCycle bounds a commit and its rest together, so that a slow commit delays no later batch much.
 	maxCycle = 5 * time.Millisecond
 	// The log rests only when it has been busy for steadyAfter, with no pause longer than idleAfter. So a
