@@ -2,9 +2,10 @@ package cluster
 
 import "time"
 
-// A pacer spaces the leader's log writes under steady light load, where an fsync on each node is most
-// of what a message costs. After each commit the log rests, and batches with patience gather for the
-// next write. The rest is a multiple of the commit's duration, so it suits fast and slow machines.
+// A pacer spaces the leader's log writes under steady light load, where an fsync on each node is
+// most of what a message costs. After each commit the log rests, and batches with patience gather
+// for the next write. The rest is a multiple of the commit's duration, so it suits fast and slow
+// machines.
 type pacer struct {
 	busySince time.Time // the first write after an idle period
 	written   time.Time // the last write
@@ -17,14 +18,16 @@ const (
 	// restCommands: a full write predicts that more commands are coming.
 	restShare    = 4
 	restCommands = 5
-	// maxCycle bounds a commit and its rest together, so that a slow commit delays no later batch much.
+	// maxCycle bounds a commit and its rest together, so that a slow commit delays no later batch
+	// much.
 	maxCycle = 5 * time.Millisecond
-	// The log rests only when it has been busy for steadyAfter, with no pause longer than idleAfter. So a
-	// burst on a quiet cluster is not delayed.
+	// The log rests only when it has been busy for steadyAfter, with no pause longer than
+	// idleAfter. So a burst on a quiet cluster is not delayed.
 	steadyAfter = 20 * time.Millisecond
 	idleAfter   = 5 * time.Millisecond
-	// leastHeld is the shortest time for which a batch is held. With less patience left, it triggers the
-	// write. So under steady load most writes start when a batch arrives, and that batch does not wait.
+	// leastHeld is the shortest time for which a batch is held. With less patience left, it
+	// triggers the write. So under steady load most writes start when a batch arrives, and that
+	// batch does not wait.
 	leastHeld = 2 * time.Millisecond
 )
 

@@ -11,8 +11,8 @@ import (
 	ct "warren/cluster/clustertest"
 )
 
-// TestPacing proposes batches at fixed intervals of virtual time, and checks how many log writes they
-// take and how long the leader holds them.
+// TestPacing proposes batches at fixed intervals of virtual time, and checks how many log writes
+// they take and how long the leader holds them.
 func TestPacing(t *testing.T) {
 	const ms = time.Millisecond
 	for name, c := range map[string]struct {

@@ -257,8 +257,8 @@ func wantNoLeaks(t *testing.T, before goleak.Option) {
 	goleak.VerifyNone(t, before, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
 }
 
-// TestCloseKeepsAcknowledgements stops the leader while it holds acknowledgements of its own client.
-// The end of its epoch must not overtake them, or their messages would be redelivered.
+// TestCloseKeepsAcknowledgements stops the leader while it holds acknowledgements of its own
+// client. The end of its epoch must not overtake them, or their messages would be redelivered.
 func TestCloseKeepsAcknowledgements(t *testing.T) {
 	const messages = 20
 	nodes := openAll(t, func(int, *Config) {})

@@ -7,7 +7,8 @@ import (
 )
 
 // The patience of a command is how long after the log's rest the leader may hold its batch; see
-// cluster.Config.Inspect. A batch has the least patience of its commands, or none from smallBatch bytes on.
+// cluster.Config.Inspect. A batch has the least patience of its commands, or none from smallBatch
+// bytes on.
 const (
 	soon       = 2 * time.Millisecond // the batch is held only during the rest
 	soonSettle = 3 * time.Millisecond // in a remote procedure call, the next request is about to follow

@@ -87,9 +87,9 @@ func (f *Flow) AnyProposed() bool { return f.head < len(f.sizes) }
 func (f *Flow) AnyDirect() bool { return f.directs > 0 }
 
 // A client that waits for the outcomes of what it has published, one message or several, sends more
-// at most thinkTime after the last outcome, and without pauses. Other clients do so by chance, and one
-// of them would end the batching for all. So a client must make up for each late publish with a prompt
-// one, and for a pause with waitsAfter of them. It never owes more than that.
+// at most thinkTime after the last outcome, and without pauses. Other clients do so by chance, and
+// one of them would end the batching for all. So a client must make up for each late publish with a
+// prompt one, and for a pause with waitsAfter of them. It never owes more than that.
 const (
 	thinkTime  = time.Millisecond
 	pause      = thinkTime / 2
