@@ -11,6 +11,8 @@ type pacer struct {
 	written   time.Time // the last write
 	commands  int       // written since the whole log was last committed
 	restEnd   time.Time // an upper bound until the last write is committed
+	wastedAt  time.Time // the last call of wasted
+	resume    time.Time // no rest begins before
 }
 
 const (
@@ -29,6 +31,10 @@ const (
 	// triggers the write. So under steady load most writes start when a batch arrives, and that
 	// batch does not wait.
 	leastHeld = 2 * time.Millisecond
+	// After two wasted rests within wastedWithin, the log does not rest for backOff. A single one
+	// happens by chance.
+	wastedWithin = 50 * time.Millisecond
+	backOff      = 250 * time.Millisecond
 )
 
 // entered records that a batch of so many commands entered the log.
@@ -38,7 +44,7 @@ func (p *pacer) entered(now time.Time, commands int) {
 	}
 	p.written, p.restEnd = now, now
 	p.commands += commands
-	if now.Sub(p.busySince) >= steadyAfter {
+	if now.Sub(p.busySince) >= steadyAfter && !now.Before(p.resume) {
 		p.restEnd = now.Add(maxCycle)
 	}
 }
@@ -50,6 +56,15 @@ func (p *pacer) committed(now time.Time) {
 		p.restEnd = end
 	}
 	p.commands = 0
+}
+
+// wasted records that a rest delayed one batch, and no other batch arrived. Its client probably
+// waits in a way that its node cannot see, for example for the delivery on another connection.
+func (p *pacer) wasted(now time.Time) {
+	if now.Sub(p.wastedAt) < wastedWithin {
+		p.resume = now.Add(backOff)
+	}
+	p.wastedAt = now
 }
 
 // left returns how much longer a batch with that patience may be held.

@@ -74,3 +74,64 @@ func TestPacing(t *testing.T) {
 		})
 	}
 }
+
+// TestClosedLoop checks that rests do not slow a client that waits for a patient batch, and that
+// they resume when the client has gone.
+func TestClosedLoop(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const commit, rounds, urgent, patient = time.Millisecond, 1000, 0, 1
+		var mu sync.Mutex
+		writes := map[time.Time]bool{}
+		network, nodes := memCluster(t, 3, func(cfg *cluster.Config) {
+			newDisks().use(cfg)
+			cfg.Inspect = func(b []byte) (int, time.Duration) { return 1, time.Duration(ct.Number(b)%2) * 2 * time.Millisecond }
+			cfg.Prepare = func([]byte) {
+				mu.Lock()
+				defer mu.Unlock()
+				writes[time.Now()] = true
+			}
+		})
+		leader := ct.WaitLeader(t, nodes...)
+		network.Delay(func(_, _ string) time.Duration { return commit / 2 })
+		time.Sleep(time.Second)
+		var answers sync.WaitGroup
+		defer answers.Wait()
+		var n uint64
+		propose := func(kind uint64, pause time.Duration) {
+			n += 2
+			answers.Add(1)
+			leader.Propose(ct.Batch(n+kind, 50), func(cluster.Answer) { answers.Done() })
+			time.Sleep(pause)
+		}
+		written := func() int {
+			mu.Lock()
+			defer mu.Unlock()
+			return len(writes)
+		}
+
+		// Each round is an ack, and a publish that arrives while the ack commits.
+		before, delayed := written(), 0
+		for round := range rounds {
+			propose(urgent, commit/4)
+			propose(patient, commit/4)
+			if written() < before+2*(round+1) {
+				delayed++
+			}
+			for written() < before+2*(round+1) {
+				time.Sleep(commit / 4)
+			}
+			time.Sleep(commit)
+		}
+		if delayed > rounds/50 {
+			t.Errorf("%d of %d rounds were delayed", delayed, rounds)
+		}
+
+		before = written()
+		for range 5000 {
+			propose(patient, commit/2)
+		}
+		if got := written() - before; got > 2000 {
+			t.Errorf("afterwards, 5000 batches at a steady rate took %d writes", got)
+		}
+	})
+}

@@ -142,6 +142,9 @@ func (s *submitter) committed() {
 // releaseHeld puts batches in the log that no other batch has joined in time.
 func (s *submitter) releaseHeld() {
 	s.mu.Lock()
+	if len(s.queue) == 1 && s.held > 0 && s.held <= leastHeld { // held only because of the rest
+		s.pacer.wasted(time.Now())
+	}
 	s.held = 0
 	s.mu.Unlock()
 	s.arrived.Broadcast()

@@ -72,7 +72,14 @@ func (m *callbacks) Deliver(c *queue.Consumer, ordinal uint64, h queue.Handout) 
 	m.Effect(command.Effect{
 		Kind: command.EffectDeliver, To: c.Channel.Owner,
 		Tag: c.Spec.Tag, Queue: c.Queue.Spec.Name,
-		Ordinal: ordinal, Redelivered: h.Redelivered, More: c.Queue.Ready() > 0, Acquired: h.Tries.Acquired, Failed: h.Tries.Failed,
+		More: c.Queue.Ready() > 0, Waited: m.settling(),
+		Ordinal: ordinal, Redelivered: h.Redelivered, Acquired: h.Tries.Acquired, Failed: h.Tries.Failed,
 		Expires: h.Expires, Size: h.Size, Message: h.Message,
 	})
+}
+
+// settling reports whether the current command is a Settle.
+func (m *callbacks) settling() bool {
+	n := len(m.out.Results)
+	return n > 0 && m.out.Results[n-1].Kind == command.KindSettle
 }

@@ -34,3 +34,28 @@ func TestMore(t *testing.T) {
 		t.Errorf("a message for a consumer that waits: %v", got)
 	}
 }
+
+// TestWaited checks that a delivery says whether its message had waited for a settle.
+func TestWaited(t *testing.T) {
+	f := newFeed(t)
+	f.declare("q")
+	ch := command.Channel{Conn: 1, Number: 1}
+	ack := func(n uint64) command.Command {
+		return &command.Settle{Channel: ch, From: n, To: n, Disposition: command.Ack}
+	}
+	f.do(&command.Consume{VHost: "/", Channel: ch, Queue: "q", Tag: "t", Prefetch: 1, Limit: 1 << 62})
+	for _, c := range []struct {
+		name     string
+		commands []command.Command
+		want     bool
+	}{
+		{"an idle consumer", []command.Command{publishing("q", 10)}, false},
+		{"the ack comes first", []command.Command{ack(1), publishing("q", 10)}, false},
+		{"the publish comes first", []command.Command{publishing("q", 10), ack(2)}, true},
+	} {
+		f.do(c.commands...)
+		if e := f.out.Effects; len(e) != 1 || e[0].Kind != command.EffectDeliver || e[0].Waited != c.want {
+			t.Errorf("%s: effects %+v, want one delivery with Waited %v", c.name, e, c.want)
+		}
+	}
+}

@@ -133,6 +133,7 @@ type Effect struct {
 	Redelivered bool
 	Received    bool   // of an unsettled delivery: the client has the message, see Received
 	More        bool   // the queue has more ready messages
+	Waited      bool   // a Settle caused the delivery, so the message had waited for it
 	Acquired    uint32 // earlier deliveries of the message
 	Failed      uint32 // of those, the ones that count for the delivery limit
 	Expires     int64  // when Message expires in its queue: milliseconds since the Unix epoch; 0: never

@@ -643,35 +643,57 @@ func TestEpochLost(t *testing.T) {
 	})
 }
 
-// TestPatientAcks checks that acks have time exactly when no message waited behind the newest
-// delivery, and other outcomes never.
+// TestPatientAcks checks that acks may wait only while no message has recently waited for one, and
+// other outcomes never.
 func TestPatientAcks(t *testing.T) {
 	inBubble(t, func(t *testing.T, k *cluster) {
 		p := k.connect().login().open(1)
 		p.declare(1, "q")
 		call[*protocol.BasicQosOk](p, 1, &protocol.BasicQos{PrefetchCount: 1})
-		for i := range 3 {
-			p.publish(1, "", "q", fmt.Sprint(i))
-		}
-		p.flush()
-		call[*protocol.BasicConsumeOk](p, 1, &protocol.BasicConsume{Queue: "q"})
-		for i, want := range []struct {
-			settle  protocol.Method
-			patient int
-		}{
-			{&protocol.BasicAck{DeliveryTag: 1}, 0},                 // two more wait
-			{&protocol.BasicAck{DeliveryTag: 2}, 0},                 // one more
-			{&protocol.BasicNack{DeliveryTag: 3, Requeue: true}, 0}, // is redelivered
-			{&protocol.BasicAck{DeliveryTag: 4}, 1},
-		} {
-			p.delivery(1)
-			before := k.patient
-			p.send(1, want.settle)
+		publish := func() {
+			p.publish(1, "", "q", "m")
+			p.flush()
 			synctest.Wait()
-			if got := k.patient - before; got != want.patient {
-				t.Errorf("settle %d: %d commands may wait, want %d", i+1, got, want.patient)
+		}
+		var tag uint64
+		settle := func(what string, m protocol.Method, want int) {
+			t.Helper()
+			before := k.patient
+			p.send(1, m)
+			synctest.Wait()
+			if got := k.patient - before; got != want {
+				t.Errorf("delivery %d, %s: %d commands may wait, want %d", tag, what, got, want)
 			}
 		}
+		ack := func(what string, want int) {
+			t.Helper()
+			settle(what, &protocol.BasicAck{DeliveryTag: tag}, want)
+		}
+		receive := func() {
+			p.delivery(1)
+			tag++
+		}
+		publish()
+		publish()
+		call[*protocol.BasicConsumeOk](p, 1, &protocol.BasicConsume{Queue: "q"})
+		receive()
+		ack("another message is ready", 0)
+		for range 16 {
+			receive()
+			ack("a message has recently waited", 0)
+			publish()
+		}
+		receive()
+		ack("the consumer keeps up", 1)
+		publish()
+		receive()
+		settle("a nack", &protocol.BasicNack{DeliveryTag: tag}, 0)
+		publish()
+		receive()
+		publish()
+		ack("a publish has overtaken the ack", 1)
+		receive()
+		ack("the queue is empty, but its message had waited", 0)
 		if q := k.queue("q"); q.Ready+q.Unacked != 0 {
 			t.Errorf("%+v", q)
 		}

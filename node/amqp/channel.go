@@ -40,7 +40,6 @@ type channel struct {
 	global        uint32         // prefetch of the channel
 	leastPrefetch uint32         // of all consumers so far that had one; 0: none
 	deliveryTag   uint64         // the last one
-	more          bool           // other messages of its queue were ready behind the last delivery
 	unacked       unackedList
 	gathered      gathered
 	settling      int // settles without a result that were proposed when the channel held nothing else

@@ -14,7 +14,7 @@ func (ch *channel) deliver(n *session.Notice) {
 	k, m := ch.consumers[n.Tag], n.Message
 	if n.Ordinal > 0 {
 		ch.Received(n.Ordinal)
-		ch.more = n.More
+		ch.PaceAcks(n)
 		if k == nil { // the client has just cancelled it
 			ch.flushSettles()
 			ch.tell(&command.Settle{Channel: ch.ID(), From: n.Ordinal, To: n.Ordinal, Disposition: command.Requeue})

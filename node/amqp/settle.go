@@ -86,8 +86,7 @@ func (ch *channel) flushSettles() {
 }
 
 // endRange proposes the gathered range, or adds it to the open transaction. That may make the
-// transaction too large, which closes the channel. If no message was ready behind the last
-// delivery, an ack is not urgent: no delivery waits for it.
+// transaction too large, which closes the channel.
 func (ch *channel) endRange() {
 	g := ch.gathered
 	if !g.any || !ch.open {
@@ -105,7 +104,7 @@ func (ch *channel) endRange() {
 		// Nothing else is left by which epochLost could tell that the client has lost something.
 		ch.settling++
 		ch.Propose(cmd, session.NewToken(session.ForSettle, 0))
-	case g.disposition != command.Ack || ch.more:
+	case g.disposition != command.Ack || ch.AcksAreUrgent():
 		ch.tell(cmd)
 	case ch.hasPrefetched():
 		ch.c.s.Proposer.ProposeLate(cmd)

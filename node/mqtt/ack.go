@@ -71,7 +71,6 @@ func (u *unacked) trim() {
 type settles struct {
 	from, to    uint64
 	disposition command.Disposition
-	more        bool // other messages of its queue were ready behind the last delivery
 }
 
 // ack is PUBACK, PUBREC or PUBCOMP for a delivery, or PUBREL for a message of the client.
@@ -152,8 +151,7 @@ func (c *connection) gather(ordinal uint64, disposition command.Disposition) {
 	g.from, g.to, g.disposition = ordinal, ordinal, disposition
 }
 
-// flushSettles proposes what was gathered. If no message was ready behind the last delivery, no
-// delivery waits for it.
+// flushSettles proposes what was gathered.
 func (c *connection) flushSettles() {
 	g := &c.settles
 	if g.from == 0 {
@@ -165,7 +163,7 @@ func (c *connection) flushSettles() {
 	switch {
 	case g.disposition == command.Received:
 		c.call(cmd, func(*command.Result) { c.committed(from, to) })
-	case g.disposition != command.Ack || g.more:
+	case g.disposition != command.Ack || c.channel.AcksAreUrgent():
 		c.tell(cmd)
 	case c.unacked.count < int(c.prefetch)/2:
 		c.s.Proposer.ProposeLate(cmd)

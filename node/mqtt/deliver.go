@@ -24,7 +24,7 @@ func (c *connection) delivered(n *session.Notice) {
 		}
 		return
 	}
-	c.more = n.More
+	c.channel.PaceAcks(n)
 	if !c.send(k, n, false) && n.Ordinal > 0 {
 		c.gather(n.Ordinal, command.Ack)
 	}

@@ -21,6 +21,7 @@ type Channel struct {
 
 	only     bool          // see Session.OnlyChannel
 	ordinal  atomic.Uint64 // of the last delivery
+	urgent   int           // deliveries until acks may wait again; see PaceAcks
 	noted    noted[Counts]
 	writable writable
 }
@@ -77,6 +78,27 @@ func (ch *Channel) Received(ordinal uint64) { ch.ordinal.Store(ordinal) }
 
 // LastReceived returns the ordinal that Received has set.
 func (ch *Channel) LastReceived() uint64 { return ch.ordinal.Load() }
+
+// urgentAcks is for how many deliveries acks are urgent after a message has waited for one. Holding
+// an ack saves a part of a commit, but can delay the next message by some 16 times as much.
+const urgentAcks = 16
+
+// PaceAcks decides from a delivery whether the acks that follow are urgent. An empty queue does not
+// prove that they can wait: the next publish may overtake them. So a message that had to wait makes
+// them urgent for some time. PaceAcks and AcksAreUrgent belong to the protocol's goroutine.
+func (ch *Channel) PaceAcks(n *Notice) {
+	switch {
+	case n.Waited:
+		ch.urgent = urgentAcks
+	case n.More:
+		ch.urgent = max(ch.urgent, 1)
+	case ch.urgent > 0:
+		ch.urgent--
+	}
+}
+
+// AcksAreUrgent reports whether a delivery probably waits for the channel's next ack.
+func (ch *Channel) AcksAreUrgent() bool { return ch.urgent > 0 }
 
 // OpenChannel opens a channel, unless the node has too many.
 func (s *Session) OpenChannel(number uint16) (*Channel, *command.Error) {

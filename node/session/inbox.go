@@ -54,6 +54,7 @@ type Notice struct {
 	Ordinal          uint64 // of the delivery; 0: it needs no acknowledgement
 	Redelivered      bool
 	More             bool // other messages of the queue were ready behind it
+	Waited           bool // it had waited for a settle
 	Acquired, Failed uint32
 	Expires          int64  // see command.Effect
 	Timeout          uint64 // in milliseconds
@@ -222,7 +223,8 @@ func (s *Session) Effect(e *command.Effect) {
 	case command.EffectDeliver:
 		s.inbox.add(Notice{
 			Kind: Delivered, Number: e.To.Number, Tag: e.Tag, Message: e.Message,
-			Ordinal: e.Ordinal, Redelivered: e.Redelivered, More: e.More, Acquired: e.Acquired, Failed: e.Failed, Expires: e.Expires,
+			More: e.More, Waited: e.Waited,
+			Ordinal: e.Ordinal, Redelivered: e.Redelivered, Acquired: e.Acquired, Failed: e.Failed, Expires: e.Expires,
 		})
 	case command.EffectCancel:
 		s.inbox.add(Notice{Kind: Cancelled, Number: e.To.Number, Tag: e.Tag})
