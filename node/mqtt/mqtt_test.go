@@ -324,6 +324,52 @@ func TestHeld(t *testing.T) {
 	}
 }
 
+// lastProposal is a Proposer that remembers how urgent the last command was.
+type lastProposal struct {
+	session.Proposer
+	urgency string
+}
+
+func (l *lastProposal) Propose(command.Command, command.Receiver, uint64)     { l.urgency = "now" }
+func (l *lastProposal) ProposeSoon(command.Command, command.Receiver, uint64) { l.urgency = "soon" }
+func (l *lastProposal) ProposeLate(command.Command)                           { l.urgency = "late" }
+
+// TestPatientAcks checks that acks may wait only while no message has recently waited for one.
+func TestPatientAcks(t *testing.T) {
+	for name, tt := range map[string]struct {
+		first session.Notice
+		later int // deliveries after the first, each from an empty queue
+		large bool
+		want  string
+	}{
+		"the subscriber keeps up":       {want: "soon"},
+		"its large prefetch is free":    {large: true, want: "late"},
+		"another message is ready":      {first: session.Notice{More: true}, want: "now"},
+		"the queue is empty again":      {first: session.Notice{More: true}, later: 1, want: "soon"},
+		"a message has recently waited": {first: session.Notice{Waited: true}, later: 15, want: "now"},
+		"the subscriber has caught up":  {first: session.Notice{Waited: true}, later: 16, want: "soon"},
+	} {
+		last := new(lastProposal)
+		c := testConnection(t)
+		c.s.Proposer, c.most, c.prefetch = last, 1000, 1
+		if tt.large {
+			c.prefetch = 100
+		}
+		c.consumers = append(c.consumers, &consumer{tag: tagQoS1})
+		c.s.BeginTurn()
+		n := tt.first
+		for i := range uint64(1 + tt.later) {
+			n.Tag, n.Ordinal, n.Message = tagQoS1, i+1, &command.Message{Key: []byte("a")}
+			c.delivered(&n)
+			c.flushSettles() // a message with QoS 0 is acknowledged when it is sent
+			n = session.Notice{}
+		}
+		if last.urgency != tt.want {
+			t.Errorf("%s: the ack is proposed %q, want %q", name, last.urgency, tt.want)
+		}
+	}
+}
+
 // TestRejected wants publishers to learn that a queue has rejected a message: from the answer, or
 // before 5.0 from the end of the connection.
 func TestRejected(t *testing.T) {
