@@ -11,7 +11,7 @@ type pacer struct {
 	written   time.Time // the last write
 	commands  int       // written since the whole log was last committed
 	restEnd   time.Time // an upper bound until the last write is committed
-	wastedAt  time.Time // the last call of wasted
+	timeouts  int       // recent holds that timed out, less those that did not
 	resume    time.Time // no rest begins before
 }
 
@@ -19,7 +19,7 @@ const (
 	// Each command of a commit lengthens the rest by 1/restShare of the commit's duration, up to
 	// restCommands: a full write predicts that more commands are coming.
 	restShare    = 4
-	restCommands = 5
+	restCommands = 6
 	// maxCycle bounds a commit and its rest together, so that a slow commit delays no later batch
 	// much.
 	maxCycle = 5 * time.Millisecond
@@ -31,10 +31,10 @@ const (
 	// triggers the write. So under steady load most writes start when a batch arrives, and that
 	// batch does not wait.
 	leastHeld = 2 * time.Millisecond
-	// After two wasted rests within wastedWithin, the log does not rest for backOff. A single one
-	// happens by chance.
-	wastedWithin = 50 * time.Millisecond
-	backOff      = 250 * time.Millisecond
+	// When maxTimeouts more holds have timed out than not, the log does not rest for backOff. Fewer
+	// happen by chance.
+	maxTimeouts = 4
+	backOff     = 250 * time.Millisecond
 )
 
 // entered records that a batch of so many commands entered the log.
@@ -58,13 +58,19 @@ func (p *pacer) committed(now time.Time) {
 	p.commands = 0
 }
 
-// wasted records that a rest delayed one batch, and no other batch arrived. Its client probably
-// waits in a way that its node cannot see, for example for the delivery on another connection.
-func (p *pacer) wasted(now time.Time) {
-	if now.Sub(p.wastedAt) < wastedWithin {
-		p.resume = now.Add(backOff)
+// released records the end of a hold, given the least patience of its batches. Under steady load,
+// the next batch usually ends it. If holds time out instead, the load stops while they last: the
+// clients wait in a way that their nodes cannot see, such as for a delivery on another connection.
+func (p *pacer) released(now time.Time, patience time.Duration, timedOut bool) {
+	switch {
+	case patience == 0 || patience > leastHeld: // no batch was held because of the rest
+	case timedOut:
+		if p.timeouts = min(p.timeouts+1, maxTimeouts); p.timeouts == maxTimeouts {
+			p.resume = now.Add(backOff)
+		}
+	case p.timeouts > 0:
+		p.timeouts--
 	}
-	p.wastedAt = now
 }
 
 // left returns how much longer a batch with that patience may be held.

@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"testing"
@@ -75,20 +76,20 @@ func TestPacing(t *testing.T) {
 	}
 }
 
-// TestClosedLoop checks that rests do not slow a client that waits for a patient batch, and that
-// they resume when the client has gone.
+// TestClosedLoop checks that rests do not slow clients that wait for their patient batches, and
+// that they resume when those clients have gone.
 func TestClosedLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const commit, rounds, urgent, patient = time.Millisecond, 1000, 0, 1
 		var mu sync.Mutex
-		writes := map[time.Time]bool{}
+		var entered []time.Time
 		network, nodes := memCluster(t, 3, func(cfg *cluster.Config) {
 			newDisks().use(cfg)
 			cfg.Inspect = func(b []byte) (int, time.Duration) { return 1, time.Duration(ct.Number(b)%2) * 2 * time.Millisecond }
 			cfg.Prepare = func([]byte) {
 				mu.Lock()
 				defer mu.Unlock()
-				writes[time.Now()] = true
+				entered = append(entered, time.Now())
 			}
 		})
 		leader := ct.WaitLeader(t, nodes...)
@@ -106,32 +107,41 @@ func TestClosedLoop(t *testing.T) {
 		written := func() int {
 			mu.Lock()
 			defer mu.Unlock()
-			return len(writes)
+			return len(entered)
 		}
 
-		// Each round is an ack, and a publish that arrives while the ack commits.
-		before, delayed := written(), 0
-		for round := range rounds {
-			propose(urgent, commit/4)
-			propose(patient, commit/4)
-			if written() < before+2*(round+1) {
-				delayed++
+		// Each round is an ack, and a publish of each client that arrives while the ack commits.
+		for _, clients := range []int{1, 2, 8} {
+			time.Sleep(time.Second)
+			want, delayed := written(), 0
+			for range rounds {
+				propose(urgent, commit/4)
+				for range clients {
+					propose(patient, commit/32)
+				}
+				if want += 1 + clients; written() < want {
+					delayed++
+				}
+				for written() < want {
+					time.Sleep(commit / 4)
+				}
+				time.Sleep(commit + commit/4)
 			}
-			for written() < before+2*(round+1) {
-				time.Sleep(commit / 4)
+			if delayed > rounds/50 {
+				t.Errorf("%d clients: %d of %d rounds were delayed", clients, delayed, rounds)
 			}
-			time.Sleep(commit)
-		}
-		if delayed > rounds/50 {
-			t.Errorf("%d of %d rounds were delayed", delayed, rounds)
 		}
 
-		before = written()
-		for range 5000 {
-			propose(patient, commit/2)
+		// With random arrivals, some holds time out by chance.
+		random := rand.New(rand.NewPCG(1, 1))
+		before := written()
+		for range 10_000 {
+			propose(patient, time.Duration(random.ExpFloat64()*float64(commit)))
 		}
-		if got := written() - before; got > 2000 {
-			t.Errorf("afterwards, 5000 batches at a steady rate took %d writes", got)
+		mu.Lock()
+		defer mu.Unlock()
+		if got := len(slices.CompactFunc(entered[before:], time.Time.Equal)); got > 5000 {
+			t.Errorf("afterwards, 10,000 batches at random times took %d writes", got)
 		}
 	})
 }

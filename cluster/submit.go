@@ -117,8 +117,10 @@ func (s *submitter) put(sub submission) {
 func (s *submitter) hold(sub submission, patience time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	left := s.pacer.left(time.Now(), patience)
+	now := time.Now()
+	left := s.pacer.left(now, patience)
 	if left <= leastHeld || s.stopped || len(s.queue) > 0 && s.held == 0 {
+		s.pacer.released(now, s.held, false)
 		return false
 	}
 	s.queue = append(s.queue, sub)
@@ -142,9 +144,7 @@ func (s *submitter) committed() {
 // releaseHeld puts batches in the log that no other batch has joined in time.
 func (s *submitter) releaseHeld() {
 	s.mu.Lock()
-	if len(s.queue) == 1 && s.held > 0 && s.held <= leastHeld { // held only because of the rest
-		s.pacer.wasted(time.Now())
-	}
+	s.pacer.released(time.Now(), s.held, true)
 	s.held = 0
 	s.mu.Unlock()
 	s.arrived.Broadcast()

@@ -35,6 +35,18 @@ func (p *Proposer) ProposeLate(cmd command.Command) { p.propose(cmd, nil, 0, lat
 // needs no timer: the batch leaves at the latest when those in flight are applied.
 func (p *Proposer) staysOpen() bool { return len(p.flight) > 0 && p.open.patience == late }
 
+// windowFull reports whether the next batch must wait for one in flight. While the leader may be
+// holding the newest batch, the window grows slowly, up to twice its size. Otherwise the node would
+// fall silent, and the leader would conclude that its clients wait for the held batches.
+func (p *Proposer) windowFull() bool {
+	n := len(p.flight)
+	if n < p.cfg.Window {
+		return false
+	}
+	newest := p.flight[n-1]
+	return n >= 2*p.cfg.Window || newest.patience == 0 || time.Since(newest.proposed) < soon/2
+}
+
 // setPatience writes into a batch that leaves now how long the leader may delay it.
 func (b *batch) setPatience() {
 	if len(b.buf) >= smallBatch {

@@ -70,7 +70,7 @@ type Config struct {
 
 	Tick <-chan time.Time // when to check for stalls; default: every 50 ms
 
-	Window     int // batches in flight
+	Window     int // batches in flight; up to twice as many if the leader may hold them
 	MaxBatch   int // bytes at which the open batch is closed
 	MaxCommand int // bytes of the largest command accepted; default: no limit
 	// Refuse returns why a command of a kind and size must not be proposed now, or nil. It is called

@@ -618,3 +618,39 @@ func TestProposeSoon(t *testing.T) {
 		}
 	})
 }
+
+// TestWindowGrows checks that a node with steady load keeps sending while the leader holds its
+// batches.
+func TestWindowGrows(t *testing.T) {
+	for name, c := range map[string]struct {
+		patient bool
+		every   time.Duration
+		want    int
+	}{
+		"steady load":    {patient: true, every: soon / 2, want: 2 * DefaultWindow},
+		"a burst":        {patient: true, want: DefaultWindow},
+		"urgent batches": {every: soon / 2, want: DefaultWindow},
+	} {
+		bubble(t, 1, Config{}, func(l *fakeLog, p *Proposer, r *receiver) {
+			p.LeaderChanged(true)
+			time.Sleep(time.Second)
+			l.queue <- func() { time.Sleep(100 * time.Millisecond) } // the log commits nothing
+			for range 20 {
+				ack := &command.Settle{Channel: command.Channel{Conn: 1, Number: 1}, From: 1, To: 1, Disposition: command.Ack}
+				if c.patient {
+					p.ProposeSoon(ack, nil, 0)
+				} else {
+					p.Propose(ack, nil, 0)
+				}
+				p.Send()
+				time.Sleep(c.every)
+			}
+			l.mu.Lock()
+			if l.inFlight != c.want {
+				t.Errorf("%s: %d batches in flight, want %d", name, l.inFlight, c.want)
+			}
+			l.mu.Unlock()
+			time.Sleep(time.Second)
+		})
+	}
+}

@@ -118,7 +118,7 @@ func (p *Proposer) take() ([]byte, uint64) {
 
 // nextBatch takes the next batch to go when the window has room.
 func (p *Proposer) nextBatch() *batch {
-	if len(p.flight) >= p.cfg.Window {
+	if p.windowFull() {
 		return nil
 	}
 	if len(p.closed) > 0 {
