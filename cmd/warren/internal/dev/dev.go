@@ -96,7 +96,7 @@ func (d *developer) loop(ctx context.Context, views <-chan view, lines <-chan st
 				lines = nil // the input has ended; the cluster continues
 				continue
 			}
-			if quit := d.obey(line); quit {
+			if quit := d.obey(ctx, line); quit {
 				return nil
 			}
 		}
@@ -120,7 +120,7 @@ func readLines(ctx context.Context, r io.Reader, lines chan<- string) {
 }
 
 // obey executes a typed line. It returns true for quit.
-func (d *developer) obey(line string) (quit bool) {
+func (d *developer) obey(ctx context.Context, line string) (quit bool) {
 	r, err := parseRequest(line, d.Nodes)
 	if err != nil {
 		d.printf("%v\n", err)
@@ -128,6 +128,7 @@ func (d *developer) obey(line string) (quit bool) {
 	}
 	switch r.verb {
 	case "status":
+		d.view = d.ask(ctx) // the last poll may be a second old
 		d.printStatus()
 	case "kill":
 		d.signal(r.node, syscall.SIGKILL)

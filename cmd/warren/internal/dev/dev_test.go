@@ -111,6 +111,11 @@ func (s *session) output() string {
 
 func begin(t *testing.T, nodes int, serveArgs ...string) *session {
 	t.Helper()
+	return beginPolling(t, 10*time.Millisecond, nodes, serveArgs...)
+}
+
+func beginPolling(t *testing.T, poll time.Duration, nodes int, serveArgs ...string) *session {
+	t.Helper()
 	exe, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -119,7 +124,7 @@ func begin(t *testing.T, nodes int, serveArgs ...string) *session {
 	s := &session{t: t, Config: config(t, nodes), typed: w, done: make(chan error, 1), grew: make(chan struct{}, 1)}
 	s.Executable, s.ServeArgs = exe, serveArgs
 	s.In, s.Out = r, s
-	s.Poll = 10 * time.Millisecond
+	s.Poll = poll
 	ctx, cancel := context.WithCancel(context.Background())
 	s.cancel = cancel
 	go func() { s.done <- Run(ctx, s.Config) }()
@@ -160,6 +165,20 @@ func (s *session) say(line string) {
 	}
 }
 
+// awaitStatus types status until the answer contains text, and returns that answer.
+func (s *session) awaitStatus(text string) (status string) {
+	s.t.Helper()
+	for limit := time.Now().Add(time.Minute); time.Now().Before(limit); time.Sleep(10 * time.Millisecond) {
+		s.say("status")
+		s.see("AMQP")
+		if status = s.see("nodes serve clients"); strings.Contains(status, text) {
+			return status
+		}
+	}
+	s.t.Fatalf("the status does not contain %q:\n%s", text, status)
+	return status
+}
+
 // lead makes node i the leader in the eyes of all.
 func (s *session) lead(i int) {
 	s.t.Helper()
@@ -169,6 +188,18 @@ func (s *session) lead(i int) {
 	}
 	if err := os.Rename(file+".new", file); err != nil {
 		s.t.Fatal(err)
+	}
+}
+
+// TestStatusAsks checks that status does not print the result of an old poll.
+func TestStatusAsks(t *testing.T) {
+	s := beginPolling(t, time.Hour, 1)
+	s.see("nodes serve clients")
+	s.lead(0)
+	s.awaitStatus("leader: node0")
+	s.say("quit")
+	if err := <-s.done; err != nil {
+		t.Fatal(err)
 	}
 }
 
@@ -205,10 +236,9 @@ func TestRun(t *testing.T) {
 	s.see("3 of 3 nodes serve clients")
 	s.say("restart 1") // a running node
 	s.see("node1 started, pid ")
-	s.see("3 of 3 nodes serve clients")
-	s.say("status")
-	s.see("node1 serves clients")
-	s.see("leader: node2")
+	if status := s.awaitStatus("node1 serves clients"); !strings.Contains(status, "leader: node2") {
+		t.Errorf("the status does not name the leader:\n%s", status)
+	}
 
 	s.say("quit")
 	if err := <-s.done; err != nil {
