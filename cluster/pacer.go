@@ -11,7 +11,7 @@ type pacer struct {
 	written   time.Time // the last write
 	commands  int       // written since the whole log was last committed
 	restEnd   time.Time // an upper bound until the last write is committed
-	timeouts  int       // recent holds that timed out, less those that did not
+	timeouts  int       // +1 for each hold that times out, -1 for each other; 0 to maxTimeouts
 	resume    time.Time // no rest begins before
 }
 
