@@ -202,9 +202,10 @@ func TestPahoGo(t *testing.T) {
 	c := newCluster(t, 1)
 	c.node(0).Args = append(c.node(0).Args, "--mqtt-addr", pahoAddr)
 	c.start(t)
-	// The tests left out need no broker. Some wait for ten seconds, others expect a goroutine to run
-	// within a millisecond.
-	p := harness.StartProgram(t, dir, []string{"TEST_FVT_ADDR=127.0.0.1"}, bin, "-test.v", "-test.run=^Test_([A-Z]|cleanUp|p[0-2]s)", "-test.skip=^Test_(FileStore|.*StatusOperations|Aborted|ConnectionLost)")
+	// Ack_After_Disconnect publishes before its subscription is acknowledged, and so sometimes misses
+	// the message. The other tests left out need no broker. Some wait for ten seconds, others expect a
+	// goroutine to run within a millisecond.
+	p := harness.StartProgram(t, dir, []string{"TEST_FVT_ADDR=127.0.0.1"}, bin, "-test.v", "-test.run=^Test_([A-Z]|cleanUp|p[0-2]s)", "-test.skip=^Test_(Ack_After_Disconnect|FileStore|.*StatusOperations|Aborted|ConnectionLost)")
 	err := p.Wait(t)
 	if verdicts := testVerdicts(p.Lines()); err != nil || len(verdicts["PASS"]) < 33 {
 		t.Errorf("%v: %d tests passed, %q failed", err, len(verdicts["PASS"]), verdicts["FAIL"])
