@@ -141,7 +141,14 @@ func TestFormationWithCrashes(t *testing.T) {
 // TestTwoNodesOfThreeFormNothing checks that a cluster needs all expected nodes to form.
 func TestTwoNodesOfThreeFormNothing(t *testing.T) {
 	net := ct.NewNetwork()
-	nodes := []*ct.Node{ct.Open(t, memConfig(net, 0, 3)), ct.Open(t, memConfig(net, 1, 3))}
+	var nodes []*ct.Node
+	for i := range 2 {
+		n := ct.Open(t, memConfig(net, i, 3))
+		if n.Stats().Waiting == "" {
+			t.Errorf("%s has no cluster and gives no reason", n.Config.ID)
+		}
+		nodes = append(nodes, n)
+	}
 	for _, n := range nodes {
 		ct.Eventually(t, "a word on what it waits for", func() bool { return strings.Contains(n.Stats().Waiting, "1 more node") })
 		if id := n.ID(); id != "" {

@@ -60,6 +60,9 @@ func (c *Cluster) Stats() Stats {
 	c.mu.Lock()
 	waiting := c.waiting
 	c.mu.Unlock()
+	if waiting == "" && c.ID() == "" { // the steward has not found a more exact reason yet
+		waiting = "a cluster to form or to join"
+	}
 	s := Stats{
 		State: r.State().String(), Term: r.CurrentTerm(), Waiting: waiting,
 		CommitIndex: r.CommitIndex(), AppliedIndex: r.AppliedIndex(), LastLogIndex: r.LastIndex(),

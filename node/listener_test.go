@@ -23,15 +23,20 @@ func TestStartingNodeRefusesClients(t *testing.T) {
 	if _, err := net.Dial("tcp", n.AMQPAddr()); !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("a client of a starting node: %v", err)
 	}
-	resp, err := http.Get("http://" + n.HTTPAddr() + "/health")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	var health struct{ Reason string }
-	if err := json.NewDecoder(resp.Body).Decode(&health); err != nil || resp.StatusCode != 503 || !strings.Contains(health.Reason, "expect") {
-		t.Errorf("health: %d %+v, %v", resp.StatusCode, health, err)
-	}
+	// The first answers may precede the node's first search for others. They must be true, too.
+	within(t, "the health check names --expect", func() bool {
+		resp, err := http.Get("http://" + n.HTTPAddr() + "/health")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		var health struct{ Reason string }
+		err = json.NewDecoder(resp.Body).Decode(&health)
+		if err != nil || resp.StatusCode != 503 || !strings.Contains(health.Reason, "a cluster") {
+			t.Fatalf("health: %d %+v, %v", resp.StatusCode, health, err)
+		}
+		return strings.Contains(health.Reason, "--expect")
+	})
 }
 
 // A node that could put nothing in the log for long refuses new clients until it can again.
