@@ -83,8 +83,8 @@ func (e *elections) run() {
 		case <-e.c.ctx.Done():
 			return
 		}
-		if e.look(&v) {
-			again.Reset(lookAgain)
+		if wait := e.look(&v); wait < e.c.cfg.Timing.beat() {
+			again.Reset(wait)
 		}
 	}
 }
@@ -114,8 +114,12 @@ func (e *elections) observe() sight {
 		s.failed++
 	}
 	e.countLed(s, now, !contact.Equal(e.contact))
-	if !s.same(e.last) || !contact.Equal(e.contact) || r.State() == raft.Leader {
+	switch {
+	case !s.same(e.last) || r.State() == raft.Leader:
 		e.heard = now // after a change of term, too: an election needs its time
+	case !contact.Equal(e.contact):
+		// The last look was at most a beat ago, unless this process stood still.
+		e.heard = max(e.heard, now-min(time.Since(contact), c.cfg.Timing.beat()))
 	}
 	if !s.same(e.last) {
 		e.changed = now
@@ -166,8 +170,8 @@ type vacancy struct {
 	runs  bool
 }
 
-// look stands for election when it is this node's turn, and reports whether to look again soon.
-func (e *elections) look(v *vacancy) (again bool) {
+// look stands for election when it is this node's turn. It returns how long the next look can wait.
+func (e *elections) look(v *vacancy) (wait time.Duration) {
 	c := e.c
 	s := e.observe()
 	if s.unreachable {
@@ -175,9 +179,13 @@ func (e *elections) look(v *vacancy) (again bool) {
 		c.proposals.leaderChanged(Leader{})
 	}
 	patience := c.cfg.Timing.Heartbeat << min(s.failed, mostPatience)
-	if s.quiet < patience || !c.isVoter(c.cfg.ID) || c.diskIsSlow(time.Now()) {
+	if s.quiet < patience {
 		v.runs = false
-		return false
+		return patience - s.quiet
+	}
+	if !c.isVoter(c.cfg.ID) || c.diskIsSlow(time.Now()) {
+		v.runs = false
+		return forever
 	}
 	former := s.leader.ID
 	if c.judge.View(former).Process > s.process {
@@ -188,17 +196,20 @@ func (e *elections) look(v *vacancy) (again bool) {
 		v.runs = false
 		// Other voters may notice a moment later that the leader is gone. If they do not, only this
 		// node cannot reach it.
-		return s.quiet == forever && c.judge.View(s.leader.ID).For < c.cfg.Timing.Heartbeat
+		if s.quiet == forever && c.judge.View(s.leader.ID).For < c.cfg.Timing.Heartbeat {
+			return lookAgain
+		}
+		return forever
 	}
 	now := c.judge.Now()
 	if !v.runs || !v.same(s) {
 		*v = vacancy{sight: s, since: now, runs: true}
 	}
 	if rank > 0 && now-v.since < time.Duration(rank)*standStep+time.Duration(place)*stagger {
-		return true
+		return lookAgain
 	}
 	if now := e.observe(); now.quiet < patience || !now.same(s) {
-		return true // there was a leader or another candidate meanwhile
+		return lookAgain // there was a leader or another candidate meanwhile
 	}
 	v.runs = false
 	e.stood.Add(1)
@@ -206,7 +217,7 @@ func (e *elections) look(v *vacancy) (again bool) {
 	if err := c.transport.Stand(c.raftNow(), c.cfg.Timing.Heartbeat); err != nil {
 		c.log.Warn("cannot start an election", "error", err)
 	}
-	return false
+	return forever
 }
 
 // poll asks the other voters, except the former leader, for their positions. agree reports whether

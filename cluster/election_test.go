@@ -13,6 +13,7 @@ import (
 
 	"warren/cluster"
 	ct "warren/cluster/clustertest"
+	"warren/cluster/pulse"
 )
 
 func silenceCluster(t *testing.T) (*ct.Network, []*ct.Node, *ct.Node) {
@@ -48,6 +49,30 @@ func TestSilentLeader(t *testing.T) {
 		if round == 5 {
 			t.Fatalf("%d stood for election because the leader was silent, in each of %d rounds", stood, round)
 		}
+	}
+}
+
+// TestSilenceIsTimed: an election starts one Timing.Heartbeat after the leader's last append,
+// wherever that falls between two beats of the pulse. The time is virtual.
+func TestSilenceIsTimed(t *testing.T) {
+	const margin = 15 * time.Millisecond
+	for phase := 10 * time.Millisecond; phase < 125*time.Millisecond; phase += 50 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			net, nodes, leader := silenceCluster(t)
+			others := ct.Followers(nodes, leader)
+			stood := func() int { return others[0].Stood() + others[1].Stood() }
+			heartbeat, before := leader.Config.Timing.Heartbeat, stood()
+			time.Sleep(pulse.Until(heartbeat) + phase)
+			ct.Put(t, leader, ct.Batch(1, 10))
+			synctest.Wait()
+			net.Partition(host(leader), append(host(others[0]), host(others[1])...))
+			start := time.Now()
+			ct.Eventually(t, "an election", func() bool { return stood() > before })
+			if took := time.Since(start); (took - heartbeat).Abs() > margin {
+				t.Errorf("%s after a beat: the election started after %s, want %s", phase, took, heartbeat)
+			}
+			net.Heal()
+		})
 	}
 }
 

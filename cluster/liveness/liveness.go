@@ -22,9 +22,10 @@ type Judge struct {
 	every   time.Duration
 	changed chan struct{}
 
-	mu    sync.Mutex
-	now   time.Duration
-	nodes map[string]*process
+	mu     sync.Mutex
+	clock  time.Duration // the judge's time at the last tick
+	ticked time.Time
+	nodes  map[string]*process
 }
 
 // process is the latest known process of a node.
@@ -44,39 +45,34 @@ type process struct {
 
 func (p *process) isGone() bool { return p.refused && p.links == 0 }
 
-// New returns a judge whose clock moves in steps of every.
+// New returns a judge whose clock needs a tick with a period of every.
 func New(every time.Duration) *Judge {
-	return &Judge{every: every, changed: make(chan struct{}, 1), nodes: make(map[string]*process)}
+	return &Judge{every: every, ticked: time.Now(), changed: make(chan struct{}, 1), nodes: make(map[string]*process)}
 }
 
-// Run moves the clock at each tick until ctx ends.
+// Run keeps the clock going until ctx ends.
 func (j *Judge) Run(ctx context.Context, tick <-chan time.Time) {
-	last := time.Now()
 	for {
 		select {
 		case <-tick:
 		case <-ctx.Done():
 			return
 		}
-		now := time.Now()
-		j.pass(now.Sub(last))
-		last = now
+		j.mu.Lock()
+		j.clock, j.ticked = j.now(), time.Now()
+		j.mu.Unlock()
 	}
 }
 
-// pass moves the clock at a tick. A late tick means that this process was not scheduled. Messages
-// of others may be waiting unread.
-func (j *Judge) pass(since time.Duration) {
-	j.mu.Lock()
-	j.now += min(since, 2*j.every)
-	j.mu.Unlock()
-}
+// now reads the clock, which stops when a tick is a whole period late. Then this process was not
+// scheduled, and messages of others may be waiting unread. The caller holds the lock.
+func (j *Judge) now() time.Duration { return j.clock + min(time.Since(j.ticked), 2*j.every) }
 
 // Now is the time on the judge's clock.
 func (j *Judge) Now() time.Duration {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.now
+	return j.now()
 }
 
 // Gone receives a value after a process was found to be gone.
@@ -86,7 +82,7 @@ func (j *Judge) Gone() <-chan struct{} { return j.changed }
 func (j *Judge) latest(node string) *process {
 	p := j.nodes[node]
 	if p == nil {
-		p = &process{spoke: j.now, answered: j.now}
+		p = &process{spoke: j.now(), answered: j.now()}
 		j.nodes[node] = p
 	}
 	return p
@@ -101,7 +97,7 @@ func (j *Judge) process(node string, number uint64) *process {
 		return &process{number: number}
 	case number > p.number:
 		replaced := p.number != 0
-		p = &process{number: number, spoke: j.now, answered: j.now}
+		p = &process{number: number, spoke: j.now(), answered: j.now()}
 		j.nodes[node] = p
 		if replaced {
 			j.signal()
@@ -120,7 +116,7 @@ func (j *Judge) signal() {
 // judge records since when a process is gone. The caller holds the lock and has changed p.
 func (j *Judge) judge(p *process, wasGone bool) {
 	if p.isGone() && !wasGone {
-		p.gone = j.now
+		p.gone = j.now()
 		j.signal()
 	}
 }
@@ -138,7 +134,7 @@ func (j *Judge) Opened(node string, number uint64) *Link {
 	defer j.mu.Unlock()
 	p := j.process(node, number)
 	p.links++
-	p.spoke = j.now
+	p.spoke = j.now()
 	return &Link{j: j, node: node, p: p}
 }
 
@@ -147,9 +143,9 @@ func (j *Judge) Opened(node string, number uint64) *Link {
 func (l *Link) Heard() {
 	l.j.mu.Lock()
 	defer l.j.mu.Unlock()
-	l.p.spoke = l.j.now
+	l.p.spoke = l.j.now()
 	if latest := l.j.nodes[l.node]; latest != l.p && latest.isGone() {
-		l.p.refused, l.p.answered = false, l.j.now
+		l.p.refused, l.p.answered = false, l.j.now()
 		l.j.nodes[l.node] = l.p
 	}
 }
@@ -158,7 +154,7 @@ func (l *Link) Heard() {
 func (l *Link) Leads() {
 	l.j.mu.Lock()
 	defer l.j.mu.Unlock()
-	l.p.led = l.j.now
+	l.p.led = l.j.now()
 }
 
 // Ended records that the connection has ended.
@@ -185,12 +181,12 @@ func (j *Judge) Answered(node string, number uint64, role Role) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	p := j.process(node, number)
-	p.answered, p.refused = j.now, false
+	p.answered, p.refused = j.now(), false
 	switch role {
 	case Leads:
-		p.led = j.now
+		p.led = j.now()
 	case Follows:
-		p.followed = j.now
+		p.followed = j.now()
 	}
 }
 
@@ -199,7 +195,7 @@ func (j *Judge) Answered(node string, number uint64, role Role) {
 func (j *Judge) Speaking(node string) (number uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if p := j.nodes[node]; p != nil && p.links > 0 && j.now-p.spoke < time.Second {
+	if p := j.nodes[node]; p != nil && p.links > 0 && j.now()-p.spoke < time.Second {
 		return p.number
 	}
 	return 0
@@ -240,10 +236,10 @@ type View struct {
 func (j *Judge) View(node string) View {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	p := j.latest(node)
-	v := View{Process: p.number, Gone: p.isGone(), Unanswered: j.now - p.answered, Unheard: j.now - p.spoke, Led: p.led, Followed: p.followed}
+	p, now := j.latest(node), j.now()
+	v := View{Process: p.number, Gone: p.isGone(), Unanswered: now - p.answered, Unheard: now - p.spoke, Led: p.led, Followed: p.followed}
 	if v.Gone {
-		v.For, v.LogEnd = j.now-p.gone, p.logEnd
+		v.For, v.LogEnd = now-p.gone, p.logEnd
 	}
 	return v
 }

@@ -88,13 +88,19 @@ func TestSilence(t *testing.T) {
 
 // TestStoodStill: time in which this process did not run is no silence of others.
 func TestStoodStill(t *testing.T) {
-	j := New(every)
-	j.Opened("a", 1)
-	j.pass(every)
-	j.pass(time.Hour)
-	if v := j.View("a"); v.Unanswered != 3*every {
-		t.Errorf("%v of silence", v.Unanswered)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		j, tick := New(every), make(chan time.Time)
+		go j.Run(t.Context(), tick)
+		j.Opened("a", 1)
+		for _, gap := range []time.Duration{every, time.Hour} {
+			time.Sleep(gap)
+			tick <- time.Now()
+		}
+		time.Sleep(every / 2)
+		if v := j.View("a"); v.Unanswered != 3*every+every/2 {
+			t.Errorf("%v of silence", v.Unanswered)
+		}
+	})
 }
 
 // TestSpeaking: a process speaks while something comes on a connection that it opened.
