@@ -292,16 +292,21 @@ func (c *Cluster) isSilent(id string) bool {
 	return v.Gone || v.Unanswered > c.cfg.Timing.Heartbeat+c.cfg.Timing.Ping
 }
 
-// hasMajority reports whether most voters answer, this node included.
-func (c *Cluster) hasMajority() bool {
-	voters := c.Voters()
-	silent := 0
-	for _, id := range voters {
-		if id != c.cfg.ID && c.isSilent(id) {
-			silent++
+// answering counts the voters that answer, this node included, and all voters.
+func (c *Cluster) answering() (answer, voters int) {
+	for _, id := range c.Voters() {
+		voters++
+		if id == c.cfg.ID || !c.isSilent(id) {
+			answer++
 		}
 	}
-	return silent <= (len(voters)-1)/2
+	return answer, voters
+}
+
+// hasMajority reports whether most voters answer.
+func (c *Cluster) hasMajority() bool {
+	answer, voters := c.answering()
+	return answer > voters/2
 }
 
 // diskIsSlow reports whether this node's disk would make it a bad leader.

@@ -52,12 +52,20 @@ func TestSilentLeader(t *testing.T) {
 	}
 }
 
+// inVirtualTime runs a test whose times do not depend on the machine.
+func inVirtualTime(t *testing.T, test func(*testing.T)) {
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist's probes outlast their node
+		test(t)
+	})
+}
+
 // TestSilenceIsTimed: an election starts one Timing.Heartbeat after the leader's last append,
-// wherever that falls between two beats of the pulse. The time is virtual.
+// wherever that falls between two beats of the pulse.
 func TestSilenceIsTimed(t *testing.T) {
 	const margin = 15 * time.Millisecond
 	for phase := 10 * time.Millisecond; phase < 125*time.Millisecond; phase += 50 * time.Millisecond {
-		synctest.Test(t, func(t *testing.T) {
+		inVirtualTime(t, func(t *testing.T) {
 			net, nodes, leader := silenceCluster(t)
 			others := ct.Followers(nodes, leader)
 			stood := func() int { return others[0].Stood() + others[1].Stood() }
@@ -74,6 +82,38 @@ func TestSilenceIsTimed(t *testing.T) {
 			net.Heal()
 		})
 	}
+}
+
+// TestLostMajorityIsReported: both sides of a partition say what they lack before Raft's own timers
+// run out, and they count only voters that answer.
+func TestLostMajorityIsReported(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		net, nodes, leader := silenceCluster(t)
+		others := ct.Followers(nodes, leader)
+		want := func(n *ct.Node, reason string) {
+			t.Helper()
+			if got := n.Stats().Waiting; got != reason {
+				t.Errorf("%s waits for %q, want %q", n.Config.ID, got, reason)
+			}
+		}
+		timing := leader.Config.Timing
+		net.Partition(host(others[1]), append(host(leader), host(others[0])...))
+		time.Sleep(2 * timing.Heartbeat)
+		want(leader, "")
+		want(others[0], "")
+		want(others[1], "a leader: "+leader.Config.ID+" is silent")
+
+		net.Partition(host(leader), host(others[0]))
+		time.Sleep(2 * timing.Heartbeat)
+		want(leader, "a majority: 1 of 3 voters answer, 2 are needed")
+		time.Sleep(3 * timing.Lease())
+		want(leader, "a leader: 1 of 3 voters answer, 2 are needed")
+
+		net.Heal()
+		for _, n := range nodes {
+			ct.Eventually(t, "nothing is missing", func() bool { return n.Stats().Waiting == "" })
+		}
+	})
 }
 
 // TestSilentToOne: a node that does not hear the leader does not disturb it while another one does.

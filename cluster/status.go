@@ -60,8 +60,8 @@ func (c *Cluster) Stats() Stats {
 	c.mu.Lock()
 	waiting := c.waiting
 	c.mu.Unlock()
-	if waiting == "" && c.ID() == "" { // the steward has not found a more exact reason yet
-		waiting = "a cluster to form or to join"
+	if waiting == "" {
+		waiting = c.missing()
 	}
 	s := Stats{
 		State: r.State().String(), Term: r.CurrentTerm(), Waiting: waiting,
@@ -72,6 +72,26 @@ func (c *Cluster) Stats() Stats {
 		s.SnapshotIndex = n
 	}
 	return s
+}
+
+// missing says what this node lacks at this moment, or returns "". The steward gives more exact
+// reasons, but later. Raft's own timers take seconds to notice that a leader has lost its majority.
+func (c *Cluster) missing() string {
+	switch s := c.elections.observe(); {
+	case c.ID() == "":
+		return "a cluster to form or to join"
+	case s.leader.Self && !c.hasMajority():
+		return "a majority: " + c.describeVoters()
+	case s.leader.Known && s.quiet >= c.cfg.Timing.Heartbeat:
+		return "a leader: " + c.nameOf(s.leader.ID) + " is silent"
+	}
+	return ""
+}
+
+// describeVoters says how many voters answer.
+func (c *Cluster) describeVoters() string {
+	answer, voters := c.answering()
+	return fmt.Sprintf("%d of %d voters answer, %d are needed", answer, voters, voters/2+1)
 }
 
 // Silence is how long ago this node last heard from a leader. It is 0 if the node leads, and before

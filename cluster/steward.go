@@ -151,8 +151,7 @@ func (s *steward) withoutLeader(ctx context.Context, servers []raft.Server) (wai
 	if now.Sub(s.leaderless) < leaderlessLong || c.Leader().Known {
 		return ""
 	}
-	alive, voters := c.aliveVoters("")
-	waits = fmt.Sprintf("a leader: %d of %d voters are in sight, %d are needed", alive, voters, voters/2+1)
+	waits = "a leader: " + c.describeVoters()
 	for _, server := range servers {
 		id := string(server.ID)
 		if problem := c.members.Problem(id); problem != "" {

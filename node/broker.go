@@ -119,10 +119,10 @@ func (b broker) Cluster(context.Context) status.Cluster {
 	switch {
 	case stopping:
 		info.Waiting = "nothing: the node is stopping"
-	case stalled:
-		info.Waiting = cmp.Or(info.Waiting, "a leader: too few nodes reach each other")
 	case info.Leader == "":
 		info.Waiting = cmp.Or(info.Waiting, "a leader")
+	case stalled:
+		info.Waiting = cmp.Or(info.Waiting, "its commands to be committed and applied")
 	default:
 		info.Waiting = cmp.Or(b.waitsFor(stats.AppliedIndex, stats.LastLogIndex), info.Waiting)
 		info.Serving = info.Waiting == "" && !info.BeingDrained

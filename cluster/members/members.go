@@ -257,7 +257,8 @@ func (m *Members) Problem(id string) string {
 	switch {
 	case l == nil || v.Gone:
 		return ""
-	case l.isUp() && v.Unheard >= m.cfg.LinkTimeout:
+	case l.isUp() && v.Unheard >= m.cfg.LinkTimeout && v.Unanswered < m.cfg.LinkTimeout/2:
+		// A node that is silent in both directions hangs, and its link is about to break.
 		return "it does not connect to this node: its log says why"
 	}
 	return l.problem()

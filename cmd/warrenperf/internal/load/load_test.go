@@ -293,6 +293,21 @@ func TestInterrupt(t *testing.T) {
 	gone(t, b)
 }
 
+// The backlog of an interrupted run is not lost.
+func TestInterruptWithBacklog(t *testing.T) {
+	b := brokertest.Start(t, brokertest.Faults{})
+	o := options(t, b)
+	o.PMessages, o.Rate, o.Time, o.Consumers = 0, 5000, time.Hour, 1
+	o.MultiAck, o.Latency = 1, 10*time.Millisecond
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	r, err := Run(ctx, o, canceller{cancel})
+	if !errors.Is(err, context.Canceled) || r.Verify.Lost != 0 || r.Verify.Left == 0 || r.Failed() != nil {
+		t.Errorf("%v, %+v, %v", err, r.Verify, r.Failed())
+	}
+	gone(t, b)
+}
+
 func TestBacklog(t *testing.T) {
 	for _, lose := range []int{0, 1000} {
 		b := brokertest.Start(t, brokertest.Faults{LoseEvery: lose})

@@ -67,6 +67,8 @@ type Report struct {
 	Resident []uint64      `json:"server_resident_bytes,omitempty"` // of CPU.PIDs, at the end
 	Verify   *Verification `json:"verify,omitempty"`
 	Errors   []string      `json:"errors,omitempty"`
+
+	keptLeft bool // the run has reached its end, and the queues still hold messages
 }
 
 // Failed returns why the run has failed, or nil: lost messages, wrong order, or the error of a
@@ -75,7 +77,7 @@ func (r *Report) Failed() error {
 	switch {
 	case r.Verify != nil && r.Verify.Lost > 0:
 		return fmt.Errorf("%d confirmed messages were lost", r.Verify.Lost)
-	case r.Verify != nil && r.Verify.Left > 0:
+	case r.keptLeft:
 		return fmt.Errorf("%d confirmed messages were not received and are still in the queues, which are kept", r.Verify.Left)
 	case r.Verify != nil && r.Verify.Disordered > 0:
 		return fmt.Errorf("%d messages came out of order", r.Verify.Disordered)

@@ -43,12 +43,13 @@ func Run(ctx context.Context, o Options, progress io.Writer) (*Report, error) {
 	report, err := runPhase(ctx, &o, phase{progress: progress, tracker: t})
 	if report != nil && t != nil {
 		report.Verify = t.result(o.queueOfProducer())
-		if missing := report.Verify.Lost; missing > 0 && err == nil {
-			var left uint64
-			left, err = leftover(ctx, &o, missing)
+		if missing := report.Verify.Lost; missing > 0 {
+			left, countErr := leftover(ctx, &o, missing)
 			report.Verify.Left = min(left, missing)
 			report.Verify.Lost -= report.Verify.Left
-			o.KeepQueues = o.KeepQueues || left > 0
+			report.keptLeft = report.Verify.Left > 0 && err == nil
+			o.KeepQueues = o.KeepQueues || report.keptLeft
+			err = errors.Join(err, countErr)
 		}
 	}
 	return report, errors.Join(err, cleanUp(ctx, &o))

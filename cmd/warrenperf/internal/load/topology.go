@@ -72,7 +72,10 @@ func declareQueue(c *client.Conn, o *Options, name string) error {
 
 // leftover returns how many messages are in the queues after the consumers have ended. The broker
 // may need a moment to requeue their messages, so leftover retries until it finds the missing ones.
+// It also counts after ctx has ended, or an interrupted run would report its backlog as lost.
 func leftover(ctx context.Context, o *Options, missing uint64) (left uint64, err error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), client.Timeout)
+	defer cancel()
 	c, err := client.Dial(ctx, o.URIs[0], "warrenperf-topology")
 	if err != nil {
 		return 0, err
