@@ -133,7 +133,7 @@ func (c *Cluster) open() (err error) {
 	c.submitter = newSubmitter(c)
 	undo = append(undo, func() error { <-c.submitter.stop(); return nil })
 	fsm := &applier{fsm: c.cfg.FSM, onDisk: c.store.Log.WaitOnDisk, committed: c.committed, config: c.losses.configured}
-	r, err := raft.NewRaft(c.raftConfig(), fsm, c.store.Log, c.store.Stable, c.cfg.SnapshotStore, c.transport)
+	r, err := raft.NewRaft(c.raftConfig(), fsm, followerLog{c.store.Log, c}, c.store.Stable, c.cfg.SnapshotStore, c.transport)
 	if err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}

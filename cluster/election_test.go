@@ -116,6 +116,25 @@ func TestLostMajorityIsReported(t *testing.T) {
 	})
 }
 
+// TestRestartedFollowerTrustsTheLeader: an append may reach a follower before the leader's link
+// does. The follower must not take the link's process for a successor of the leader's.
+func TestRestartedFollowerTrustsTheLeader(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		net, nodes, leader := silenceCluster(t)
+		net.Delay(ct.RandomDelay(20 * time.Millisecond))
+		follower := ct.Followers(nodes, leader)[0]
+		for round := range 20 {
+			follower.Kill()
+			time.Sleep(time.Duration(round) * 30 * time.Millisecond)
+			follower = follower.Restart(nil)
+			time.Sleep(2 * time.Second)
+			if waits := follower.Stats().Waiting; waits != "" {
+				t.Fatalf("after restart %d, the follower waits for %s", round+1, waits)
+			}
+		}
+	})
+}
+
 // TestSilentToOne: a node that does not hear the leader does not disturb it while another one does.
 func TestSilentToOne(t *testing.T) {
 	net, nodes, leader := silenceCluster(t)

@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"testing"
+	"time"
 
 	"warren/cluster"
 	ct "warren/cluster/clustertest"
@@ -44,6 +45,41 @@ func TestSnapshotShorterThanTheLog(t *testing.T) {
 	ct.Put(t, leader, ct.Batch(6, 100))
 	ct.Eventually(t, "the entries on the old leader", hasAll(old, 0, 7))
 	wantSame(t, nodes...)
+}
+
+// TestRepeatedAppendAfterSnapshot: the followers' logs begin right after their snapshots, and the
+// leader misses their answers to the first append. They must accept it a second time.
+func TestRepeatedAppendAfterSnapshot(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		net, nodes := ct.NewNetwork(), make([]*ct.Node, 3)
+		for i := range nodes {
+			cfg := memConfig(net, i, 3)
+			cfg.TrailingBytes = 1
+			nodes[i] = ct.Open(t, cfg)
+		}
+		leader := ct.WaitLeader(t, nodes...)
+		ct.Put(t, leader, ct.Batch(0, 100))
+		time.Sleep(time.Second)
+		for _, n := range nodes {
+			if err := n.Snapshot(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		others := ct.Followers(nodes, leader)
+		for _, n := range others {
+			net.Cut(host(n)[0], host(leader)[0])
+		}
+		leader.Propose(ct.Batch(1, 100), func(cluster.Answer) {})
+		for _, n := range others {
+			ct.Eventually(t, "the entry on a follower", func() bool { return n.LastIndex() == leader.LastIndex() && hasAll(n, 0, 2)() })
+		}
+		for _, n := range others {
+			net.Reset(host(n)[0], host(leader)[0])
+		}
+		net.Heal()
+		ct.Eventually(t, "the commit", hasAll(leader, 0, 2))
+		wantSame(t, nodes...)
+	})
 }
 
 // TestSnapshotBeyondALeadersFirstEntry checks that an idle cluster takes a new snapshot when only a

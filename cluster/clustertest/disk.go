@@ -26,6 +26,9 @@ type Disk struct {
 	files map[string]*file // as programs see them
 	names map[string]*file // as they are after a crash
 
+	syncs  int            // how many syncs of directories have begun
+	synced map[string]int // by directory: the latest of them that has ended
+
 	snapshot *memSnapshot // the newest one, nil: none
 	made     int
 }
@@ -40,7 +43,7 @@ func NewDisk(random *rand.Rand, slow func() time.Duration) *Disk {
 	}
 	return &Disk{
 		slow: slow, random: random, values: make(map[string][]byte),
-		files: make(map[string]*file), names: make(map[string]*file),
+		files: make(map[string]*file), names: make(map[string]*file), synced: make(map[string]int),
 	}
 }
 

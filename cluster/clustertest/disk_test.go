@@ -53,6 +53,24 @@ func TestCrashLosesWhatIsNotSynced(t *testing.T) {
 	}
 }
 
+// TestOverlappingSyncs checks that a slow sync of a directory does not undo a later, faster one.
+func TestOverlappingSyncs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		takes := time.Second
+		d := NewDisk(rand.New(rand.NewPCG(1, 1)), func() time.Duration { takes /= 10; return takes })
+		dir, slow := d.Files("dir"), make(chan error)
+		go func() { slow <- dir.Sync() }()
+		synctest.Wait()
+		_, err := dir.Create("a")
+		if err := errors.Join(err, dir.Sync(), <-slow); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := d.Crash().Files("dir").Open("a"); err != nil {
+			t.Errorf("a synced file after a crash: %v", err)
+		}
+	})
+}
+
 // TestOneWayAndCrash cuts one direction only, and checks that a crashed host refuses connections
 // and reaches no other.
 func TestOneWayAndCrash(t *testing.T) {

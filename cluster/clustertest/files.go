@@ -87,10 +87,15 @@ func (f files) List() ([]string, error) {
 func (f files) Sync() error {
 	other := func(path string, _ *file) bool { return !strings.HasPrefix(path, f.dir) }
 	f.d.mu.Lock()
-	now := maps.Clone(f.d.files)
+	f.d.syncs++
+	now, number := maps.Clone(f.d.files), f.d.syncs
 	f.d.mu.Unlock()
 	maps.DeleteFunc(now, other)
 	f.d.write(func() {
+		if number < f.d.synced[f.dir] {
+			return // a later sync has overtaken this one
+		}
+		f.d.synced[f.dir] = number
 		maps.DeleteFunc(f.d.names, func(path string, g *file) bool { return !other(path, g) })
 		maps.Copy(f.d.names, now)
 	})

@@ -121,6 +121,13 @@ func (j *Judge) judge(p *process, wasGone bool) {
 	}
 }
 
+// Greeted records that a process exists.
+func (j *Judge) Greeted(node string, number uint64) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.process(node, number)
+}
+
 // Link is a connection that another process opened to this node.
 type Link struct {
 	j    *Judge

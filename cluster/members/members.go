@@ -134,7 +134,11 @@ func (m *Members) Start(s Service) (err error) {
 	}
 	handle := map[mux.Kind]func(net.Conn, mux.Hello){mux.Gossip: m.gossip.accept, mux.Call: m.answerCalls}
 	for kind, handler := range s.Streams {
-		handle[kind] = handler
+		handle[kind] = func(conn net.Conn, h mux.Hello) {
+			// A stream may precede the link, and the judge must know which process leads.
+			m.cfg.Judge.Greeted(h.Node, h.Process)
+			handler(conn, h)
+		}
 	}
 	m.mux = mux.New(m.listener, mux.Config{
 		Welcome: m.welcome, Secrets: secrets(m.cfg.Secrets), Timeout: m.cfg.Dial, Logger: m.log.With("part", "mux"), Handle: handle,

@@ -29,6 +29,9 @@ const (
 	flagNotice = 1
 	// typeReference is the type of a command whose data is a reference; see references.go.
 	typeReference raft.LogType = 0xff
+	// TypeCompacted marks an entry of which only the index and the term are known. The transport
+	// refuses to send it.
+	TypeCompacted raft.LogType = 0xfe
 
 	flagSuccess        = 1
 	flagNoRetryBackoff = 2
@@ -55,6 +58,9 @@ func writeAppend(w *bufio.Writer, req *raft.AppendEntriesRequest, flags byte, re
 	b = binary.BigEndian.AppendUint32(b, uint32(len(req.Entries)))
 	_, _ = w.Write(b) // Flush returns the first error
 	for _, l := range req.Entries {
+		if l.Type == TypeCompacted {
+			return fmt.Errorf("entry %d: %w", l.Index, raft.ErrLogNotFound)
+		}
 		kind, data := l.Type, l.Data
 		if ref := reference(l, referTo); ref != nil {
 			kind, data = typeReference, ref

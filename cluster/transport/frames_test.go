@@ -24,6 +24,14 @@ func entries(from, to uint64, size int) (out []*raft.Log) {
 	return out
 }
 
+// A leader that has just lost its term may read a compacted entry. No follower may store it.
+func TestCompactedEntryIsNotSent(t *testing.T) {
+	req := &raft.AppendEntriesRequest{Term: 1, Entries: []*raft.Log{{Index: 1, Term: 1, Type: TypeCompacted}}}
+	if err := writeAppend(bufio.NewWriter(io.Discard), req, 0, ""); !errors.Is(err, raft.ErrLogNotFound) {
+		t.Errorf("error %v", err)
+	}
+}
+
 func TestAppendFrames(t *testing.T) {
 	for _, want := range []raft.AppendEntriesRequest{
 		{Term: 3, PrevLogEntry: 7, PrevLogTerm: 2, LeaderCommitIndex: 7},
