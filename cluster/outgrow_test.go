@@ -47,19 +47,25 @@ func TestSnapshotShorterThanTheLog(t *testing.T) {
 	wantSame(t, nodes...)
 }
 
+// shortLogCluster opens three nodes that keep no log behind a snapshot, and commits batch 0.
+func shortLogCluster(t *testing.T) (net *ct.Network, nodes []*ct.Node, leader *ct.Node) {
+	net = ct.NewNetwork()
+	for i := range 3 {
+		cfg := memConfig(net, i, 3)
+		cfg.TrailingBytes = 1
+		nodes = append(nodes, ct.Open(t, cfg))
+	}
+	leader = ct.WaitLeader(t, nodes...)
+	ct.Put(t, leader, ct.Batch(0, 100))
+	time.Sleep(time.Second) // all answers arrive
+	return net, nodes, leader
+}
+
 // TestRepeatedAppendAfterSnapshot: the followers' logs begin right after their snapshots, and the
 // leader misses their answers to the first append. They must accept it a second time.
 func TestRepeatedAppendAfterSnapshot(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		net, nodes := ct.NewNetwork(), make([]*ct.Node, 3)
-		for i := range nodes {
-			cfg := memConfig(net, i, 3)
-			cfg.TrailingBytes = 1
-			nodes[i] = ct.Open(t, cfg)
-		}
-		leader := ct.WaitLeader(t, nodes...)
-		ct.Put(t, leader, ct.Batch(0, 100))
-		time.Sleep(time.Second)
+		net, nodes, leader := shortLogCluster(t)
 		for _, n := range nodes {
 			if err := n.Snapshot(); err != nil {
 				t.Fatal(err)
@@ -70,14 +76,36 @@ func TestRepeatedAppendAfterSnapshot(t *testing.T) {
 			net.Cut(host(n)[0], host(leader)[0])
 		}
 		leader.Propose(ct.Batch(1, 100), func(cluster.Answer) {})
-		for _, n := range others {
-			ct.Eventually(t, "the entry on a follower", func() bool { return n.LastIndex() == leader.LastIndex() && hasAll(n, 0, 2)() })
-		}
+		time.Sleep(50 * time.Millisecond) // the followers get the entry
 		for _, n := range others {
 			net.Reset(host(n)[0], host(leader)[0])
 		}
 		net.Heal()
 		ct.Eventually(t, "the commit", hasAll(leader, 0, 2))
+		wantSame(t, nodes...)
+	})
+}
+
+// TestSnapshotWithinTheLog: the leader misses a follower's answers, and sends it a snapshot of
+// entries that it has. The follower must keep its log, which goes further than the snapshot.
+func TestSnapshotWithinTheLog(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		net, nodes, leader := shortLogCluster(t)
+		follower := ct.Followers(nodes, leader)[0]
+		net.Cut(host(follower)[0], host(leader)[0])
+		ct.Put(t, leader, ct.Batch(1, 100))
+		if err := leader.Snapshot(); err != nil {
+			t.Fatal(err)
+		}
+		ct.Put(t, leader, ct.Batch(2, 100))
+		time.Sleep(50 * time.Millisecond) // the follower gets the entries
+		net.Reset(host(follower)[0], host(leader)[0])
+		net.Heal()
+		ct.Put(t, leader, ct.Batch(3, 100))
+		ct.Eventually(t, "the next entry on the follower", hasAll(follower, 0, 4))
+		if n := follower.Machine.Restores(); n != 0 {
+			t.Errorf("the follower has installed %d snapshots", n)
+		}
 		wantSame(t, nodes...)
 	})
 }

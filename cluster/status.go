@@ -63,15 +63,18 @@ func (c *Cluster) Stats() Stats {
 	if waiting == "" {
 		waiting = c.missing()
 	}
-	s := Stats{
+	return Stats{
 		State: r.State().String(), Term: r.CurrentTerm(), Waiting: waiting,
 		CommitIndex: r.CommitIndex(), AppliedIndex: r.AppliedIndex(), LastLogIndex: r.LastIndex(),
+		SnapshotIndex: c.snapshotIndex(),
 	}
-	// The snapshot store would read directories, and warn of an unfinished snapshot.
-	if n, err := strconv.ParseUint(r.Stats()["last_snapshot_index"], 10, 64); err == nil {
-		s.SnapshotIndex = n
-	}
-	return s
+}
+
+// snapshotIndex returns where the newest snapshot ends, or 0. It asks Raft: the snapshot store would
+// read directories, and warn of an unfinished snapshot.
+func (c *Cluster) snapshotIndex() uint64 {
+	index, _ := strconv.ParseUint(c.raftNow().Stats()["last_snapshot_index"], 10, 64) // 0 on error
+	return index
 }
 
 // missing says what this node lacks at this moment, or returns "". The steward gives more exact

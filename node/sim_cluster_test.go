@@ -96,6 +96,7 @@ func newSim(seed uint64, level slog.Level) *sim {
 		},
 	}))
 	s.client = s.net.Host(clientIP)
+	s.client.NeverBlocks = true // amqp091 writes under a mutex, and a wait for one stops virtual time
 	s.late.Store(int64(s.travel))
 	delay := s.source()
 	var mu sync.Mutex

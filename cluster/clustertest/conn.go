@@ -106,7 +106,7 @@ func (c *conn) Write(b []byte) (int, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	err := n.await(c.out.changed, func() time.Time { return c.writeBy }, func() bool {
-		return c.closed || c.out.ended || c.out.bytes < maxBuffered
+		return c.closed || c.out.ended || c.out.bytes < maxBuffered || c.host.NeverBlocks
 	})
 	switch {
 	case c.closed:

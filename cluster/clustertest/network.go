@@ -45,6 +45,9 @@ func NewNetwork() *Network {
 
 // A Host is the network as one host sees it, for cluster.Config.Network.
 type Host struct {
+	// NeverBlocks gives the host's connections unlimited send buffers. Set it before the first use.
+	NeverBlocks bool
+
 	n    *Network
 	ip   string
 	down bool

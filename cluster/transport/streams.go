@@ -1,7 +1,9 @@
 package transport
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"io"
 	"net"
 	"sync"
@@ -128,9 +130,21 @@ type download struct {
 	io.Reader
 	sender string
 	since  atomic.Pointer[time.Time] // when the current read began; nil between reads
+	held   func() bool               // reports whether this node has the snapshot's entries; nil after the first read
 }
 
+// ErrHeld ends the download of a snapshot whose entries this node has. The leader is told that it
+// was installed. hashicorp/raft would delete the entries behind it, and go on as if they existed.
+var ErrHeld = errors.New("this node has the entries of the snapshot")
+
+// Read runs on Raft's main goroutine, so no append comes between its check and the installation.
 func (d *download) Read(p []byte) (int, error) {
+	if held := d.held; held != nil {
+		if d.held = nil; held() {
+			_, err := io.Copy(io.Discard, d)
+			return 0, cmp.Or(err, ErrHeld)
+		}
+	}
 	d.since.Store(new(time.Now()))
 	defer d.since.Store(nil)
 	return d.Reader.Read(p)
@@ -148,8 +162,11 @@ func (t *Transport) forward() {
 		case rpc := <-t.NetworkTransport.Consumer():
 			var d *download
 			if req, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
-				d = &download{Reader: rpc.Reader, sender: string(req.ID)}
-				rpc.Reader = d
+				d = &download{
+					Reader: rpc.Reader, sender: string(req.ID),
+					held: func() bool { return t.cfg.Raft.Holds(req.LastLogIndex, req.LastLogTerm) },
+				}
+				rpc.Reader, rpc.RespChan = d, t.acceptHeld(rpc.RespChan)
 			}
 			if !t.deliver(rpc) {
 				return
@@ -159,6 +176,22 @@ func (t *Transport) forward() {
 			return
 		}
 	}
+}
+
+// acceptHeld passes on Raft's answer to a snapshot, with ErrHeld turned into success.
+func (t *Transport) acceptHeld(out chan<- raft.RPCResponse) chan<- raft.RPCResponse {
+	in := make(chan raft.RPCResponse, 1)
+	t.wg.Go(func() {
+		select {
+		case a := <-in:
+			if resp, ok := a.Response.(*raft.InstallSnapshotResponse); ok && errors.Is(a.Error, ErrHeld) {
+				resp.Success, a.Error = true, nil
+			}
+			out <- a // it has room for one answer
+		case <-t.cfg.Context.Done():
+		}
+	})
+	return in
 }
 
 // deliver hands a request to Raft. It returns false if the node stops first.
