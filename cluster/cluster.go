@@ -194,7 +194,7 @@ func (v raftView) Leading() (uint64, bool) { return v.c.leadingTerm() }
 func (v raftView) Servers() []raft.Server  { return v.c.servers() }
 func (v raftView) Outgrow(index uint64)    { v.c.outgrow(index) }
 
-func (v raftView) Holds(index, term uint64) bool {
+func (v raftView) HasEntry(index, term uint64) bool {
 	var l raft.Log
 	log := v.c.store.Log
 	return v.c.snapshotIndex() >= index || log.Read(index, &l) == nil && l.Term == term && log.WaitOnDisk(index) == nil

@@ -69,9 +69,9 @@ func (c *Cluster) writeBeyond(index uint64) error {
 }
 
 // followerLog is the log as Raft reads it. If a follower's log begins right after its snapshot,
-// hashicorp/raft refuses a repeated append of the first entry: it looks for the term of the previous
-// entry in the log only. Outgrowing that follower needs a majority without it, and there may be
-// none. So followerLog takes that term from the snapshot.
+// hashicorp/raft refuses a repeated append of the first entry: it looks for the term of the
+// previous entry in the log only. Outgrowing that follower needs a majority without it, and there
+// may be none. So followerLog takes that term from the snapshot.
 type followerLog struct {
 	*raftlog.Log
 	c *Cluster

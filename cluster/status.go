@@ -70,8 +70,8 @@ func (c *Cluster) Stats() Stats {
 	}
 }
 
-// snapshotIndex returns where the newest snapshot ends, or 0. It asks Raft: the snapshot store would
-// read directories, and warn of an unfinished snapshot.
+// snapshotIndex returns where the newest snapshot ends, or 0. It asks Raft: the snapshot store
+// would read directories, and warn of an unfinished snapshot.
 func (c *Cluster) snapshotIndex() uint64 {
 	index, _ := strconv.ParseUint(c.raftNow().Stats()["last_snapshot_index"], 10, 64) // 0 on error
 	return index

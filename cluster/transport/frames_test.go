@@ -133,7 +133,7 @@ type leads struct {
 
 func (l leads) Leading() (uint64, bool) { return l.term, l.is }
 func (leads) Servers() []raft.Server    { return nil }
-func (leads) Holds(_, _ uint64) bool    { return false }
+func (leads) HasEntry(_, _ uint64) bool { return false }
 func (leads) Outgrow(uint64)            {}
 
 // TestFill: a request takes in what follows in the log, up to a number of bytes, while this node

@@ -130,19 +130,21 @@ type download struct {
 	io.Reader
 	sender string
 	since  atomic.Pointer[time.Time] // when the current read began; nil between reads
-	held   func() bool               // reports whether this node has the snapshot's entries; nil after the first read
+
+	// redundant reports whether this node has the snapshot's entries. It is nil after the first read.
+	redundant func() bool
 }
 
-// ErrHeld ends the download of a snapshot whose entries this node has. The leader is told that it
-// was installed. hashicorp/raft would delete the entries behind it, and go on as if they existed.
-var ErrHeld = errors.New("this node has the entries of the snapshot")
+// ErrRedundant ends the download of a snapshot whose entries this node has. The leader is told
+// that it was installed. hashicorp/raft would delete the later entries, and still count them.
+var ErrRedundant = errors.New("this node has the entries of the snapshot")
 
 // Read runs on Raft's main goroutine, so no append comes between its check and the installation.
 func (d *download) Read(p []byte) (int, error) {
-	if held := d.held; held != nil {
-		if d.held = nil; held() {
+	if redundant := d.redundant; redundant != nil {
+		if d.redundant = nil; redundant() {
 			_, err := io.Copy(io.Discard, d)
-			return 0, cmp.Or(err, ErrHeld)
+			return 0, cmp.Or(err, ErrRedundant)
 		}
 	}
 	d.since.Store(new(time.Now()))
@@ -164,9 +166,9 @@ func (t *Transport) forward() {
 			if req, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
 				d = &download{
 					Reader: rpc.Reader, sender: string(req.ID),
-					held: func() bool { return t.cfg.Raft.Holds(req.LastLogIndex, req.LastLogTerm) },
+					redundant: func() bool { return t.cfg.Raft.HasEntry(req.LastLogIndex, req.LastLogTerm) },
 				}
-				rpc.Reader, rpc.RespChan = d, t.acceptHeld(rpc.RespChan)
+				rpc.Reader, rpc.RespChan = d, t.acceptRedundant(rpc.RespChan)
 			}
 			if !t.deliver(rpc) {
 				return
@@ -178,13 +180,13 @@ func (t *Transport) forward() {
 	}
 }
 
-// acceptHeld passes on Raft's answer to a snapshot, with ErrHeld turned into success.
-func (t *Transport) acceptHeld(out chan<- raft.RPCResponse) chan<- raft.RPCResponse {
+// acceptRedundant passes on Raft's answer to a snapshot, with ErrRedundant turned into success.
+func (t *Transport) acceptRedundant(out chan<- raft.RPCResponse) chan<- raft.RPCResponse {
 	in := make(chan raft.RPCResponse, 1)
 	t.wg.Go(func() {
 		select {
 		case a := <-in:
-			if resp, ok := a.Response.(*raft.InstallSnapshotResponse); ok && errors.Is(a.Error, ErrHeld) {
+			if resp, ok := a.Response.(*raft.InstallSnapshotResponse); ok && errors.Is(a.Error, ErrRedundant) {
 				resp.Success, a.Error = true, nil
 			}
 			out <- a // it has room for one answer

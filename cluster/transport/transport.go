@@ -49,8 +49,8 @@ type Raft interface {
 	Servers() []raft.Server
 	// Outgrow takes a snapshot that ends after the given index, in the background.
 	Outgrow(index uint64)
-	// Holds reports whether an entry is on this node's disk, in the log or in a snapshot.
-	Holds(index, term uint64) bool
+	// HasEntry reports whether an entry is on this node's disk, in the log or in a snapshot.
+	HasEntry(index, term uint64) bool
 }
 
 // Transport is a raft.Transport that also sends commit notices.
