@@ -282,12 +282,12 @@ func TestUserCommands(t *testing.T) {
 	a.ctl(t, "authenticate_user", "imp", "imported")
 }
 
-// TestUpdateSecretLooksAnew renews the secret of a consumer, which continues. When its read
+// TestRevokedConsumer renews the secret of a consumer, which continues. When its read
 // permission is revoked, the broker closes its channel and requeues what it holds. With three nodes,
 // the leader is killed in between.
 //
 // row: 1.1 update-secret
-func TestUpdateSecretLooksAnew(t *testing.T) {
+func TestRevokedConsumer(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{1, 3} {
 		t.Run(fmt.Sprintf("nodes=%d", size), func(t *testing.T) {

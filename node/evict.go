@@ -99,8 +99,8 @@ func (n *Node) watchBuffers(ctx context.Context) {
 	}
 }
 
-// evictBuffers closes the largest connections of the heaviest vhost until they have given up so
-// many bytes, or all buffers fit half of session.Limits.Bytes. It reports whether it closed any.
+// evictBuffers closes the largest connections of the heaviest vhost until it has freed bytes, or
+// all buffers fit half of session.Limits.Bytes. It reports whether it closed any.
 func (n *Node) evictBuffers(bytes int64) (closed bool) {
 	holders, total := n.heaviestVHost(func(s *session.Session) int64 {
 		if held := s.Buffered(); held >= minBuffered {

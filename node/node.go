@@ -182,7 +182,7 @@ func newNode(cfg Config, id string, node uuid.UUID) *Node {
 	n.pulse = cluster.NewPulse(n.timing())
 	n.tuned.Store(cfg.tuning())
 	n.limits.Set(cfg.ConnectionMax, cfg.ChannelMaxPerNode)
-	n.limits.Shed = n.evictOldest
+	n.limits.Evict = n.evictOldest
 	n.limits.Sockets = func() int { _, admitted := n.descriptors(); return admitted }
 	n.gate = n.newGate()
 	n.emitter = observe.NewEmitter(cfg.NodeName, n.log)

@@ -114,8 +114,8 @@ func (n *Node) skipTrial() func(size int64, received bool) bool {
 // and counted is fsm.Machine.CountedMemory.
 type trialMemory struct{ used, messages, counted, watermark, available int64 }
 
-// fits reports whether a snapshot can be loaded beside the state. A large one of this node must not
-// raise the memory alarm either.
+// fits reports whether memory holds both the state and a loaded snapshot. Loading a large local
+// snapshot must also not raise the memory alarm.
 func (m trialMemory) fits(size int64, received bool) bool {
 	const (
 		maxExpansion = 256      // of a snapshot when it is loaded

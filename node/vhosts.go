@@ -54,7 +54,7 @@ func (n *Node) admit(ctx context.Context, lane *proposer.Lane, conn uint64, vhos
 }
 
 // reviewSessions applies changes of users, vhosts and limits to the sessions. It runs on the apply
-// goroutine, so it visits them at most once for an entry, and wakes only those that are affected.
+// goroutine, so it visits each session at most once for an entry, and wakes only affected ones.
 func (n *Node) reviewSessions(effects []command.Effect) {
 	var users, vhosts []string // that may have lost permissions; that were deleted
 	limited := false

@@ -133,7 +133,7 @@ var crcTable = crc64.MakeTable(crc64.ECMA)
 // hashOf returns the hash of some bytes. It decides where messages go, so it never changes.
 func hashOf(b []byte) uint64 { return mix(crc64.Checksum(b, crcTable)) }
 
-// A share is what a binding of a consistent hash exchange has: a place of its own and a weight.
+// A bucket is the position and weight of one binding of a consistent hash exchange.
 type share struct {
 	place  uint64
 	weight uint64

@@ -186,23 +186,13 @@ func (c *connection) frame(f protocol.Frame) {
 
 // updateSecret is connection.update-secret. As in RabbitMQ, a user of the broker itself may send
 // any secret: only tokens expire. The connection ends if the user may no longer be in the vhost,
-// and loses consumers of queues that the user may no longer read (rabbit_channel:
-// recheck_consumers).
+// and its consumers are checked again.
 func (c *connection) updateSecret(m *protocol.ConnectionUpdateSecret) {
-	permissions := &c.s.Permissions
-	if !permissions.Enter() {
+	if !c.s.Permissions.Enter() {
 		c.fail(protocol.Errorf(protocol.NotAllowed, m.ID(), "access to vhost '%s' refused for user '%s'", c.vhost, c.user))
 		return
 	}
-	for _, number := range slices.Sorted(maps.Keys(c.channels)) {
-		ch := c.channels[number]
-		for _, tag := range slices.Sorted(maps.Keys(ch.consumers)) {
-			if err := permissions.Check(&command.Consume{Queue: ch.consumers[tag].queue}); err != nil {
-				c.log.Warn("consumer cancelled: no permission after update-secret", "channel", number, "tag", tag, "error", err.Text)
-				ch.expel(tag)
-			}
-		}
-	}
+	c.checkConsumers()
 	c.log.Info("client updated its secret", "reason", m.Reason)
 	c.out.Method(0, &protocol.ConnectionUpdateSecretOk{})
 }
@@ -282,7 +272,7 @@ func (c *connection) hold(bytes int) bool {
 		return true
 	case c.buffered > most:
 		text = fmt.Sprintf("unfinished messages and open transactions of the connection hold more than %d bytes", c.buffered-bytes)
-	case c.buffered > session.LeastHeld && l.Exceeded(2): // Limits.Shed closes connections, but not at once
+	case c.buffered > session.LeastHeld && l.Exceeded(2): // Limits.Evict closes connections, but not at once
 		text = fmt.Sprintf("unfinished messages, open transactions and unread replies hold more than %d bytes on this node", 2*l.Bytes())
 	default:
 		return true

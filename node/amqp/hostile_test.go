@@ -32,13 +32,13 @@ func TestUnfinishedMessagesAreBounded(t *testing.T) {
 	})
 }
 
-// All connections of a node share a limit for what they hold. Above it Shed is called, and a
+// All connections of a node share a limit for what they hold. Above it Evict is called, and a
 // connection that continues to grow is closed. Ended connections hold nothing.
 func TestKeptBytesOfTheNodeAreBounded(t *testing.T) {
 	inBubble(t, func(t *testing.T, k *cluster) {
 		const most = 200_000
 		asked := 0
-		limits := &session.Limits{Shed: func() { asked++ }}
+		limits := &session.Limits{Evict: func() { asked++ }}
 		limits.SetBytes(most)
 		with := func(c *config) { c.Limits = limits }
 		begin := func(p *peer, ch uint16, bytes int) {
@@ -60,7 +60,7 @@ func TestKeptBytesOfTheNodeAreBounded(t *testing.T) {
 		}
 		begin(second, 2, most/4)
 		if asked == 0 {
-			t.Error("Shed was not called")
+			t.Error("Evict was not called")
 		}
 		_, since, ok := first.session.Held()
 		if _, later, _ := second.session.Held(); !ok || !since.Before(later) {

@@ -75,63 +75,34 @@ func TestUpdateSecret(t *testing.T) {
 	})
 }
 
-// TestUpdateSecretLooksAnew checks that a new secret makes the session check the permissions for
-// the vhost and its consumers.
+// TestUpdateSecretChecksPermissions revokes permissions without a notice to the session, so only
+// the new secret can make it check them.
 //
-// row: 1.1 update-secret; 1.3 consumer cancel notify
-func TestUpdateSecretLooksAnew(t *testing.T) {
+// row: 1.1 update-secret
+func TestUpdateSecretChecksPermissions(t *testing.T) {
 	inBubble(t, func(t *testing.T, k *cluster) {
 		g := newGrants()
-		p, plain := k.connect(g.use).login().open(1, 2), k.connect(g.use)
-		plain.loginAs(nil, &protocol.ConnectionTuneOk{ChannelMax: 1, FrameMax: 4096})
-		plain.open(1)
-		p.declare(1, "kept")
-		p.declare(1, "taken")
-		consume := func(p *peer, channel uint16, queue string) {
-			call[*protocol.BasicConsumeOk](p, channel, &protocol.BasicConsume{Queue: queue, ConsumerTag: queue})
+		p := k.connect(g.use).login().open(1, 2)
+		for i, queue := range []string{"kept", "revoked"} {
+			p.declare(1, queue)
+			call[*protocol.BasicConsumeOk](p, uint16(i+1), &protocol.BasicConsume{Queue: queue})
 		}
-		for channel := range uint16(2) {
-			consume(p, channel+1, "kept")
-			consume(p, channel+1, "taken")
-		}
-		consume(plain, 1, "taken")
-		for range 3 { // one for each
-			p.publish(1, "", "taken", "m")
-		}
-		p.flush()
-		for channel := range uint16(2) {
-			receive[*protocol.BasicDeliver](p, channel+1)
-			p.content(channel + 1)
-		}
-		plain.delivery(1)
 
-		g.deny(queueNeed(access.Read, "taken"))
-		p.silent() // a permission alone takes no consumer away
+		g.deny(queueNeed(access.Read, "revoked"))
 		p.send(0, &protocol.ConnectionUpdateSecret{NewSecret: "guest"})
-		for channel := range uint16(2) {
-			if m := receive[*protocol.BasicCancel](p, channel+1); m.ConsumerTag != "taken" || !m.NoWait {
-				t.Errorf("channel %d: %+v", channel+1, m)
-			}
+		if m := receive[*protocol.ChannelClose](p, 2); m.ReplyCode != 403 {
+			t.Errorf("%+v", m)
 		}
 		receive[*protocol.ConnectionUpdateSecretOk](p, 0)
-		call[*protocol.ConnectionUpdateSecretOk](plain, 0, &protocol.ConnectionUpdateSecret{NewSecret: "guest"})
-		plain.silent() // it does not understand cancels
-		if q := k.queue("taken"); q.Consumers != 0 || q.Unacked != 3 {
-			t.Errorf("%+v", q)
-		}
-		if q := k.queue("kept"); q.Consumers != 2 {
-			t.Errorf("%+v", q)
-		}
-		p.send(1, &protocol.BasicAck{DeliveryTag: 1}) // what was in flight stays
+		p.send(2, &protocol.ChannelCloseOk{})
 		p.silent()
-		if q := k.queue("taken"); q.Unacked != 2 {
-			t.Errorf("%+v", q)
+		if kept, revoked := k.queue("kept"), k.queue("revoked"); kept.Consumers != 1 || revoked.Consumers != 0 {
+			t.Errorf("%+v, %+v", kept, revoked)
 		}
 
 		g.change(func() { g.enter = false })
 		p.send(0, &protocol.ConnectionUpdateSecret{NewSecret: "guest"})
 		p.dies(530, "NOT_ALLOWED - access to vhost '/' refused for user 'guest'", protocol.IDConnectionUpdateSecret)
-		plain.bye()
 	})
 }
 

@@ -135,7 +135,7 @@ func (c *connection) begin(ctx context.Context) {
 // read is the reader goroutine. It goes on in another one if it has needed much stack, which it
 // would keep for as long as the client is idle.
 func (c *connection) read() {
-	// At the limit, Limits.Shed closes connections, but not at once.
+	// At the limit, Limits.Evict closes connections, but not at once.
 	for c.received(c.fill(2)) {
 		if c.deep {
 			c.deep = false

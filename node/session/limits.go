@@ -12,9 +12,9 @@ type Limits struct {
 	// Sockets returns how many descriptors the sessions may use; nil: no limit.
 	Sockets func() int
 
-	// Shed is called when all sessions together hold more than SetBytes allows. It should close the
+	// Evict is called when all sessions together hold more than SetBytes allows. It should close the
 	// connection with the oldest data.
-	Shed func()
+	Evict func()
 }
 
 // Set limits how many connections and channels may be open on the node; 0: no limit. Those above it

@@ -43,8 +43,8 @@ func (s *Session) Hold(bytes int) {
 		s.releaseMemory()
 		return
 	}
-	if most := l.Bytes(); all > most && most > 0 && bytes > 0 && l.Shed != nil {
-		l.Shed()
+	if most := l.Bytes(); all > most && most > 0 && bytes > 0 && l.Evict != nil {
+		l.Evict()
 	}
 }
 
@@ -53,7 +53,7 @@ func (s *Session) releaseMemory() {
 	s.Limits.bytes.Add(-s.memory.bytes.Swap(0))
 }
 
-// SetBuffers reports the bytes in the protocol's buffers, besides the one that it reads into.
+// SetBuffers reports the bytes in the protocol's buffers, except for its read buffer.
 func (s *Session) SetBuffers(bytes int) { s.memory.output.Store(int64(bytes)) }
 
 // Buffered returns the bytes in the session's buffers and inbox, or 0 after Abort. It includes

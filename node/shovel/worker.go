@@ -17,7 +17,7 @@ type Config struct {
 	User string
 	// NoFiles refuses URIs that name files.
 	NoFiles bool
-	// NotOverLoopback lists users as whom the shovel must not log in over the loopback interface.
+	// NotOverLoopback lists the users that the shovel may not use on the loopback interface.
 	NotOverLoopback []string
 
 	// Budget limits the messages of all shovels that share it. Default: one for this shovel alone.

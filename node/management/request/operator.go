@@ -25,7 +25,7 @@ func AsOperator(h http.Handler) http.Handler {
 	})
 }
 
-// WithOperator marks a context as that of a request by the operator of the machine.
+// WithOperator marks a request's context as coming from the operator of the machine.
 func WithOperator(ctx context.Context) context.Context {
 	return context.WithValue(ctx, operatorKey{}, true)
 }
