@@ -21,13 +21,13 @@ type identity struct {
 // binding is a binding with its places in lists.
 type binding struct {
 	identity
-	table wire.Table // the arguments, sorted by name
-	from  *exchange
-	to    *destination
-	match *matcher // headers exchanges
-	share share    // consistent hash exchanges
-	node  *node    // topic and headers exchanges
-	links [lists]link
+	table  wire.Table // the arguments, sorted by name
+	from   *exchange
+	to     *destination
+	match  *matcher // headers exchanges
+	bucket bucket   // consistent hash exchanges
+	node   *node    // topic and headers exchanges
+	links  [lists]link
 
 	serial uint64 // see Topology.Serial
 }
@@ -100,7 +100,7 @@ func (t *Topology) Bind(c *command.Binding) *command.Error {
 	case Headers:
 		b.match, err = newMatcher(args)
 	case ConsistentHash:
-		b.share, err = newShare(&id)
+		b.bucket, err = newBucket(&id)
 	case LocalRandom:
 		err = checkLocal(&id)
 	}

@@ -134,27 +134,27 @@ var crcTable = crc64.MakeTable(crc64.ECMA)
 func hashOf(b []byte) uint64 { return mix(crc64.Checksum(b, crcTable)) }
 
 // A bucket is the position and weight of one binding of a consistent hash exchange.
-type share struct {
+type bucket struct {
 	place  uint64
 	weight uint64
 }
 
-// newShare reads the weight, which is the key of the binding.
-func newShare(id *identity) (share, *command.Error) {
+// newBucket reads the weight, which is the key of the binding.
+func newBucket(id *identity) (bucket, *command.Error) {
 	n, err := strconv.ParseInt(id.key, 10, 64)
 	switch {
 	case err != nil:
-		return share{}, command.Refuse(command.PreconditionFailed, "The binding key must be an integer: %s", binaryText(id.key))
+		return bucket{}, command.Refuse(command.PreconditionFailed, "The binding key must be an integer: %s", binaryText(id.key))
 	case n < 1:
-		return share{}, command.Refuse(command.PreconditionFailed, "The binding key must be greater than 0")
+		return bucket{}, command.Refuse(command.PreconditionFailed, "The binding key must be greater than 0")
 	case n > maxWeight:
-		return share{}, command.Refuse(command.PreconditionFailed, "The binding key must not be greater than %d", maxWeight)
+		return bucket{}, command.Refuse(command.PreconditionFailed, "The binding key must not be greater than %d", maxWeight)
 	}
 	name := "q" + id.destination
 	if id.toExchange {
 		name = "e" + id.destination
 	}
-	return share{place: hashOf([]byte(name)), weight: uint64(n)}, nil
+	return bucket{place: hashOf([]byte(name)), weight: uint64(n)}, nil
 }
 
 // binaryText writes a string as Erlang writes a binary.
@@ -184,7 +184,7 @@ const logCost = 4 * meter.Step
 func (x *exchange) winner(message uint64, work *meter.Meter) *binding {
 	var best draw
 	for b := x.out.first; b != nil && !work.Spent(); b = b.links[inSource].next {
-		d := draw{binding: b, lot: mix(b.share.place ^ message)}
+		d := draw{binding: b, lot: mix(b.bucket.place ^ message)}
 		if best.binding == nil || d.beats(&best) {
 			best = d
 		}
@@ -205,7 +205,7 @@ type draw struct {
 // beats reports whether d wins against other; of two equal draws, neither does. Lots are uniform,
 // so -log(lot)/weight is an exponential variable whose rate is the weight, and the lowest wins.
 func (d *draw) beats(other *draw) bool {
-	v, w := d.binding.share.weight, other.binding.share.weight
+	v, w := d.binding.bucket.weight, other.binding.bucket.weight
 	if v == w {
 		return d.lot > other.lot
 	}

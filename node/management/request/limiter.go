@@ -22,11 +22,11 @@ type limiter struct {
 
 	mu       sync.Mutex
 	used     int
-	accounts map[string]*account // of clients that hold or wait
+	clients  map[string]*usage // of clients that hold or wait
 	arrivals uint64
 }
 
-type account struct {
+type usage struct {
 	used    int
 	waiting []*waiter // the oldest first
 }
@@ -38,7 +38,7 @@ type waiter struct {
 }
 
 func newLimiter(unit string, capacity, share int) *limiter {
-	return &limiter{unit: unit, capacity: capacity, share: share, accounts: make(map[string]*account)}
+	return &limiter{unit: unit, capacity: capacity, share: share, clients: make(map[string]*usage)}
 }
 
 // acquire waits for an amount, which must not exceed the share. It fails with 429 if the client's
@@ -47,10 +47,10 @@ func newLimiter(unit string, capacity, share int) *limiter {
 func (l *limiter) acquire(ctx context.Context, client string, amount int, adds bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	a := l.accounts[client]
+	a := l.clients[client]
 	if a == nil {
-		a = new(account)
-		l.accounts[client] = a
+		a = new(usage)
+		l.clients[client] = a
 	}
 	l.arrivals++
 	w := &waiter{amount, l.arrivals, make(chan struct{})}
@@ -90,18 +90,18 @@ func (l *limiter) release(client string, amount int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.used -= amount
-	l.accounts[client].used -= amount
+	l.clients[client].used -= amount
 	l.grant()
 }
 
 // grant serves waiters while there is capacity, and forgets idle clients.
 func (l *limiter) grant() {
 	for {
-		var next *account
-		for client, a := range l.accounts {
+		var next *usage
+		for client, a := range l.clients {
 			switch {
 			case len(a.waiting) == 0 && a.used == 0:
-				delete(l.accounts, client)
+				delete(l.clients, client)
 			case len(a.waiting) == 0 || a.used+a.waiting[0].amount > l.share:
 			case next == nil || a.used < next.used || a.used == next.used && a.waiting[0].arrival < next.waiting[0].arrival:
 				next = a

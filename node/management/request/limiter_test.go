@@ -41,8 +41,8 @@ func TestLimiterServesTheSmallestFirst(t *testing.T) {
 		l.release("a", 1)
 		l.release("b", 2)
 		l.release("c", 1)
-		if l.used != 0 || len(l.accounts) != 0 {
-			t.Errorf("%d used by %d clients", l.used, len(l.accounts))
+		if l.used != 0 || len(l.clients) != 0 {
+			t.Errorf("%d used by %d clients", l.used, len(l.clients))
 		}
 	})
 }
