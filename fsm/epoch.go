@@ -18,10 +18,10 @@ type epoch struct {
 	number      uint64 // log index at which it was opened
 	node, name  string
 	nonce       uint64
-	lastBatch   uint64              // number of its last applied batch
-	lastFailure uint64              // number of its last batch with a failure: see noteFailure
-	witness     bool                // see Machine.witness
-	ceiling     command.DiskCeiling // none if Bytes is 0
+	lastBatch   uint64 // number of its last applied batch
+	lastFailure uint64 // number of its last batch with a failure: see noteFailure
+	witness     bool   // see Machine.witness
+	capacity    command.Capacity
 	connections map[uint64]*connection
 	ordered     sorted.Set[*connection] // the same, by number
 	closing     map[uint64]*epoch       // state.closing, once the epoch is in it
@@ -158,7 +158,7 @@ func (m *Machine) removeEpoch(e *epoch) {
 	}
 	m.turns.dropWaiting(e.number)
 	delete(m.epochs, e.number)
-	m.setCeiling(e, command.DiskCeiling{})
+	m.setCapacity(e, command.Capacity{})
 	if len(e.connections) > 0 {
 		m.closing[e.number], e.closing = e, m.closing
 	}

@@ -434,8 +434,8 @@ func (m *Machine) execute(e *epoch, cmd command.Command, r *command.Result) erro
 			consumer.Cancel()
 			m.left(consumer)
 		}
-	case *command.DiskCeiling:
-		m.setCeiling(e, *c)
+	case *command.Capacity:
+		m.setCapacity(e, *c)
 	case *command.Qos:
 		m.makeChannel(e, c.Channel).SetPrefetch(c.Prefetch)
 	case command.InVHost:

@@ -76,7 +76,7 @@ func (m *Machine) putParameter(c *command.ParameterPut) *command.Error {
 	if err := v.Account.AdmitTopology(growth, "parameter", c.Name); err != nil {
 		return err
 	}
-	v.Account.Entities += growth
+	v.Account.AddEntities(growth)
 	v.parameters[key] = p
 	m.parameterChanges++
 	m.shared.Happened(c.VHost, "parameter.set", "component", c.Component, "name", c.Name, "vhost", c.VHost)
@@ -92,7 +92,7 @@ func (m *Machine) clearParameter(c *command.ParameterClear) *command.Error {
 	if _, ok := v.parameters[key]; !ok {
 		return errNoParameter()
 	}
-	v.Account.Entities -= v.parameters[key].memory()
+	v.Account.AddEntities(-v.parameters[key].memory())
 	delete(v.parameters, key)
 	m.parameterChanges++
 	m.shared.Happened(c.VHost, "parameter.cleared", "component", c.Component, "name", c.Name, "vhost", c.VHost)
@@ -209,7 +209,7 @@ func readParameters(l *loader, r *encoding.Reader) {
 			return
 		}
 		p := Parameter{key.component, key.name, value, author}
-		v.Account.Entities += p.memory()
+		v.Account.AddEntities(p.memory())
 		v.parameters[key] = p
 	}
 }

@@ -149,7 +149,7 @@ func TestDiskCeiling(t *testing.T) {
 	f.do(&command.QueueDeclare{VHost: "/", Name: "q", Args: wire.Table{
 		{Name: "x-message-ttl", Value: int32(5)}, {Name: "x-dead-letter-exchange", Value: "amq.fanout"},
 	}})
-	f.do(&command.DiskCeiling{Bytes: 50 << 20})
+	f.do(&command.Capacity{Ceiling: 50 << 20})
 	if why := f.rejected(1 << 20); !strings.Contains(why, "disk") {
 		t.Errorf("100 MiB fit into 50: %q", why)
 	}
@@ -158,11 +158,11 @@ func TestDiskCeiling(t *testing.T) {
 	if used := f.m.Usage("/").Messages.Used; used > 2<<20 || f.out.Due <= 5 {
 		t.Errorf("a dead letter without room: %d bytes, next attempt at %d", used, f.out.Due)
 	}
-	f.do(&command.DiskCeiling{Bytes: 1})
+	f.do(&command.Capacity{Ceiling: 1})
 	if why := f.rejected(100); why != "" {
 		t.Errorf("a small message is rejected before the alarm can block its publisher: %s", why)
 	}
-	f.do(&command.DiskCeiling{Bytes: 200 << 20})
+	f.do(&command.Capacity{Ceiling: 200 << 20})
 	f.at(f.out.Due)
 	if ready := f.m.Totals().Ready; ready != 200 {
 		t.Errorf("%d messages once there is room", ready)
@@ -267,7 +267,7 @@ func TestCongestion(t *testing.T) {
 		congested bool
 		want      int
 	}{{true, 0}, {false, messages}} {
-		f.do(&command.DiskCeiling{Bytes: 1 << 40, Congested: c.congested})
+		f.do(&command.Capacity{Ceiling: 1 << 40, Congested: c.congested})
 		at := int64(now+1) * 10_000
 		for f.at(at); f.out.AnyDue && f.out.Due <= at; {
 			f.at(at)

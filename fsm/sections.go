@@ -46,7 +46,7 @@ var sections = []section{
 	{tag: 91, late: lateReceipts, read: readReceipts},
 	{tag: 92, late: lateTopics, read: readTopics},
 	{tag: 100, write: writeOffsets, read: readOffsets},
-	{tag: 101, write: writeCeilings, read: readCeilings},
+	{tag: 101, write: writeCapacities, read: readCapacities},
 }
 
 // captureSections encodes the sections that have write, by their index in sections.

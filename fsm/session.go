@@ -233,7 +233,7 @@ func (m *Machine) endSession(s *session) {
 	m.shared.Meter.Charge(meter.Entity, 1)
 	m.publishWill(s)
 	s.timer.Remove()
-	s.account.Clients -= s.counted
+	s.account.AddClients(-s.counted)
 	v := m.vhosts[s.vhost]
 	shrink.Delete(&v.sessions, &v.sessionsPeak, s.client)
 	v.clients.Delete(s)

@@ -22,20 +22,20 @@ func (m *Machine) Usage(vhost string) Usage {
 }
 
 // CountedMemory returns the memory that all vhosts count for topology and indexes, in bytes.
-func (m *Machine) CountedMemory() (bytes int64) {
-	for _, v := range m.sortedVHosts() {
-		u := v.Account.Usage()
-		bytes += u.Topology.Used + u.Index.Used
-	}
-	return bytes
-}
+func (m *Machine) CountedMemory() int64 { return m.shared.Pool.Resident }
 
-// NearlyFull names the limit on messages that a vhost has nearly reached, or returns "".
-func (m *Machine) NearlyFull(vhost string) string {
-	if v := m.vhosts[vhost]; v != nil {
-		return v.Account.Describe(v.Account.NearlyFull())
+// Full returns why nodes block publishers of a vhost, or "". With all, the vhost has used up a share,
+// and they block all of them. Otherwise it has nearly reached a limit, and they block only publishers
+// that would not learn of a rejection.
+func (m *Machine) Full(vhost string) (reason string, all bool) {
+	v := m.vhosts[vhost]
+	if v == nil {
+		return "", false
 	}
-	return ""
+	if s := v.Account.FullShare(); s != quota.None {
+		return v.Account.Describe(s), true
+	}
+	return v.Account.Describe(v.Account.NearlyFull()), false
 }
 
 // A Holder is the vhost that holds most of a resource, and its queue that holds most.
@@ -96,7 +96,7 @@ func sessionMemory(client string, will, progress []byte) int64 {
 // recount updates the account after the will or the progress of a session has changed.
 func (s *session) recount() {
 	now := sessionMemory(s.client, s.will, s.progress)
-	s.account.Clients += now - s.counted
+	s.account.AddClients(now - s.counted)
 	s.counted = now
 }
 
@@ -104,56 +104,65 @@ func (p Parameter) memory() int64 {
 	return quota.Parameter + quota.Strings(p.Component, p.Name, p.Value, p.Author.Name)
 }
 
-// DiskCeiling returns the counted bytes of all messages, and the ceiling that an epoch has set; zero
+// Capacity returns the counted bytes of all messages, and the capacity that an epoch has set; zero
 // if it has set none.
-func (m *Machine) DiskCeiling(epoch uint64) (used int64, ceiling command.DiskCeiling) {
+func (m *Machine) Capacity(epoch uint64) (used int64, c command.Capacity) {
 	if e := m.epochs[epoch]; e != nil {
-		ceiling = e.ceiling
+		c = e.capacity
 	}
-	return m.shared.Pool.Messages, ceiling
+	return m.shared.Pool.Messages, c
 }
 
-// lowestCeiling returns the lowest disk ceiling of the live epochs, and whether any is congested.
-func (s *state) lowestCeiling() (lowest int64, congested bool) {
-	lowest = quota.Unlimited
-	for _, number := range sorted.Keys(s.epochs) {
-		if c := s.epochs[number].ceiling; c.Bytes > 0 {
-			lowest, congested = min(lowest, int64(min(c.Bytes, 1<<62))), congested || c.Congested
+// limitPool gives a pool the lowest capacities of the live epochs.
+func (s *state) limitPool(p *quota.Pool) {
+	lower := func(lowest *int64, bytes uint64) {
+		if n := int64(min(bytes, 1<<62)); n > 0 && (*lowest == 0 || n < *lowest) {
+			*lowest = n
 		}
 	}
-	return lowest, congested
+	p.Ceiling, p.Capacity, p.Congested = quota.Unlimited, quota.Capacity{}, false
+	for _, number := range sorted.Keys(s.epochs) {
+		c := s.epochs[number].capacity
+		lower(&p.Ceiling, c.Ceiling)
+		lower(&p.Disk, c.Disk)
+		lower(&p.Memory, c.Memory)
+		p.Congested = p.Congested || c.Congested
+	}
 }
 
-func (s *state) setCeiling(e *epoch, c command.DiskCeiling) {
-	e.ceiling = c
-	s.shared.Pool.Ceiling, s.shared.Pool.Congested = s.lowestCeiling()
+func (s *state) setCapacity(e *epoch, c command.Capacity) {
+	e.capacity = c
+	s.limitPool(&s.shared.Pool)
 }
 
-func writeCeilings(m *Machine, w *encoding.Writer) {
+func writeCapacities(m *Machine, w *encoding.Writer) {
 	m.eachEpoch(func(e *epoch) {
-		if e.ceiling.Bytes > 0 {
+		if c := e.capacity; c != (command.Capacity{}) {
 			w.Uint(e.number)
-			w.Uint(e.ceiling.Bytes)
-			w.Flags(e.ceiling.Congested)
+			w.Uint(c.Ceiling)
+			w.Uint(c.Disk)
+			w.Uint(c.Memory)
+			w.Flags(c.Congested)
 		}
 	})
 }
 
-func readCeilings(l *loader, r *encoding.Reader) {
+func readCapacities(l *loader, r *encoding.Reader) {
 	for r.More() {
-		e, c := l.epochs[r.Uint()], command.DiskCeiling{Bytes: r.Uint(), Congested: r.Flags(1) == 1}
+		e := l.epochs[r.Uint()]
+		c := command.Capacity{Ceiling: r.Uint(), Disk: r.Uint(), Memory: r.Uint(), Congested: r.Flags(1) == 1}
 		if e == nil {
-			r.Fail("a disk ceiling belongs to no epoch")
+			r.Fail("a capacity belongs to no epoch")
 			return
 		}
-		l.setCeiling(e, c)
+		l.setCapacity(e, c)
 	}
 }
 
 // checkAccounts counts again what each vhost holds.
 func (m *Machine) checkAccounts() error {
-	var pool quota.Pool
-	pool.Ceiling, pool.Congested = m.lowestCeiling()
+	pool := quota.Pool{VHosts: int64(len(m.vhosts))}
+	m.limitPool(&pool)
 	for _, name := range sorted.Keys(m.vhosts) {
 		v := m.vhosts[name]
 		want, err := v.Recount()
@@ -171,6 +180,7 @@ func (m *Machine) checkAccounts() error {
 			return fmt.Errorf("vhost %q counts %+v and holds %+v", name, v.Account.Counts, want)
 		}
 		pool.Messages += want.Messages
+		pool.Resident += want.Entities + want.Clients + want.Index + v.Topology.Memory()
 	}
 	if pool != m.shared.Pool {
 		return fmt.Errorf("all vhosts count %+v and hold %+v", m.shared.Pool, pool)

@@ -89,6 +89,7 @@ func (m *Machine) dropVHost(v *listing) { v.Start(vhost.Job{Kind: vhost.DeleteVH
 // Unlist implements vhost.Callbacks. It deletes the vhost's permissions too. The nodes close the
 // connections to it.
 func (m *callbacks) Unlist(name string) {
+	m.vhosts[name].Account.Close()
 	delete(m.vhosts, name)
 	m.parameterChanges++
 	if m.access.DeleteVHost(name, m.shared.Meter) {

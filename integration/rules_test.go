@@ -51,7 +51,7 @@ var allowedImports = map[string][]string{
 	"node/shovel":         {},
 	"node/alarm":          {"cluster/pulse"},
 	"node/guard":          {"fsm", "fsm/access"},
-	"node/session":        {"node/status", "fsm/access", "fsm/command", "fsm/limit", "protocol/wire"},
+	"node/session":        {"node/status", "fsm/access", "fsm/command", "fsm/limit", "fsm/quota", "protocol/wire"},
 	"node/direct":         {"node/session", "cluster/members", "fsm"},
 	"node/streams":        {"fsm", "protocol/wire"},
 	"node/amqp":           {"node/session", "node/status", "node/streams", "fsm/command", "fsm/limit", "protocol", "protocol/wire"},

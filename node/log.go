@@ -66,7 +66,7 @@ func (n *Node) applied(out *fsm.Output) {
 		case e.Node != n.id:
 		case e.Kind == command.EffectEpochOpened:
 			n.proposer.EpochOpened(e.To.Epoch, e.Nonce)
-			n.usage.checkNow() // the epoch has no disk ceiling yet
+			n.usage.checkNow() // the epoch has no capacity yet
 		case e.Kind == command.EffectEpochRemoved:
 			var end *fsm.EpochInfo
 			n.replica.View(func(m *fsm.Machine) { end = ended(m, e.To.Epoch) })

@@ -75,10 +75,10 @@ func TestFanoutBeyondDisk(t *testing.T) {
 		check(ch.QueueBind(name, "", "all", false, nil))
 	}
 	within(t, "the disk ceiling", func() bool {
-		var ceiling command.DiskCeiling
+		var ceiling command.Capacity
 		epoch := n.proposer.Epoch()
-		n.replica.View(func(m *fsm.Machine) { _, ceiling = m.DiskCeiling(epoch) })
-		return ceiling.Bytes > 0
+		n.replica.View(func(m *fsm.Machine) { _, ceiling = m.Capacity(epoch) })
+		return ceiling.Ceiling > 0
 	})
 	publish(make([]byte, size), false)
 	publish([]byte("small"), true)

@@ -24,16 +24,23 @@ const (
 
 // usage is what the node knows of full vhosts.
 type usage struct {
-	wake      chan struct{}                     // capacity 1: check now
-	full      atomic.Pointer[map[string]string] // reasons by vhost; nil: no vhost is nearly full
-	largest   atomic.Pointer[holders]           // while any node has an alarm
-	congested atomic.Bool                       // after the last entry
+	wake      chan struct{}                       // capacity 1: check now
+	full      atomic.Pointer[map[string]fullness] // by vhost; nil: no vhost is nearly full
+	largest   atomic.Pointer[holders]             // while any node has an alarm
+	congested atomic.Bool                         // after the last entry
 
 	// The rest belongs to watchUsage.
-	rejections map[string]rejections // by vhost
-	proposed   waiter                // has the result of the last disk ceiling, once that has come
-	blamed     alarm.Set             // alarms whose holders were logged
-	overrun    bool                  // memoryOverrun has held during the present alarm
+	rejections  map[string]rejections // by vhost
+	proposed    waiter                // has the result of the last capacity, once that has come
+	blockLogged time.Time             // when the last vhost with a full share was logged
+	blamed      alarm.Set             // alarms whose holders were logged
+	overrun     bool                  // memoryOverrun has held during the present alarm
+}
+
+// fullness is the result of fsm.Machine.Full.
+type fullness struct {
+	reason string
+	all    bool
 }
 
 // holders are the largest users of resources, by the name of the resource.
@@ -60,9 +67,11 @@ func (u *usage) applied(out *fsm.Output, congested bool) {
 }
 
 // fullReason implements session.Config.Full.
-func (u *usage) fullReason(vhost string) string {
+func (u *usage) fullReason(vhost string, confirmed bool) string {
 	if full := u.full.Load(); full != nil {
-		return (*full)[vhost]
+		if f := (*full)[vhost]; f.all || !confirmed {
+			return f.reason
+		}
 	}
 	return ""
 }
@@ -75,7 +84,7 @@ func (u *usage) holder(resource string) fsm.Holder {
 	return fsm.Holder{}
 }
 
-// watchUsage blocks the publishers of full vhosts, and tells the machine how much the disk can hold.
+// watchUsage blocks the publishers of full vhosts, and tells the machine how much the node can hold.
 func (n *Node) watchUsage(ctx context.Context) {
 	tick := n.pulse.Every(usageCheck)
 	defer tick.Stop()
@@ -91,7 +100,7 @@ func (n *Node) watchUsage(ctx context.Context) {
 			}
 		}
 		n.checkVHosts()
-		n.proposeCeiling()
+		n.proposeCapacity()
 		select {
 		case <-ctx.Done():
 			return
@@ -103,11 +112,12 @@ func (n *Node) watchUsage(ctx context.Context) {
 // checkVHosts finds the vhosts that are nearly full, and logs rejected messages.
 func (n *Node) checkVHosts() {
 	u := &n.usage
-	full, rejected := make(map[string]string), make(map[string]uint64)
+	full, rejected := make(map[string]fullness), make(map[string]uint64)
 	n.replica.View(func(m *fsm.Machine) {
+		n.limits.SetVHostMemory(m.CountedMemory())
 		for _, vhost := range m.VHosts() {
-			if reason := m.NearlyFull(vhost); reason != "" {
-				full[vhost] = reason
+			if reason, all := m.Full(vhost); reason != "" {
+				full[vhost] = fullness{reason, all}
 			}
 			if count := m.Usage(vhost).Rejected; count > 0 {
 				rejected[vhost] = count
@@ -119,7 +129,7 @@ func (n *Node) checkVHosts() {
 	for vhost, count := range rejected {
 		if last := u.rejections[vhost]; count > last.count && time.Since(last.at) >= rejectionLog {
 			n.log.Warn("messages rejected: their copies exceed a limit of the vhost or the free disk space",
-				"vhost", vhost, "messages", count-last.count, "limit", full[vhost])
+				"vhost", vhost, "messages", count-last.count, "limit", full[vhost].reason)
 			u.rejections[vhost] = rejections{count, time.Now()}
 		}
 	}
@@ -127,22 +137,28 @@ func (n *Node) checkVHosts() {
 
 // setFull replaces the vhosts that are nearly full, and wakes the sessions of vhosts that have room
 // again.
-func (n *Node) setFull(full map[string]string) {
+func (n *Node) setFull(full map[string]fullness) {
 	now := &full
 	if len(full) == 0 {
 		now = nil
 	}
-	before := n.usage.full.Swap(now)
-	if before == nil {
-		return
+	var before map[string]fullness
+	if old := n.usage.full.Swap(now); old != nil {
+		before = *old
 	}
-	freed := maps.Clone(*before)
-	maps.DeleteFunc(freed, func(vhost, _ string) bool { return full[vhost] != "" })
+	for vhost, f := range full {
+		if f.all && !before[vhost].all && time.Since(n.usage.blockLogged) >= rejectionLog {
+			n.usage.blockLogged = time.Now()
+			n.log.Warn("publishers of one vhost blocked", "vhost", vhost, "reason", f.reason)
+		}
+	}
+	freed := maps.Clone(before)
+	maps.DeleteFunc(freed, func(vhost string, f fullness) bool { return full[vhost] == f })
 	if len(freed) == 0 {
 		return
 	}
 	for _, s := range n.sessions.All() {
-		if vhost, _ := s.Place(); freed[vhost] != "" {
+		if vhost, _ := s.Place(); freed[vhost].reason != "" {
 			s.Wake()
 		}
 	}
@@ -170,17 +186,20 @@ func (n *Node) findLargest() {
 	u.largest.Store(&all)
 }
 
-// proposeCeiling tells the machine how many bytes of messages this node's disk can hold, if that has
-// changed by an eighth of the room, and whether the node is congested.
-func (n *Node) proposeCeiling() {
+// proposeCapacity tells the machine how many counted bytes this node can hold, if that has changed
+// by an eighth of the room, and whether the node is congested.
+func (n *Node) proposeCapacity() {
 	u := &n.usage
 	if u.proposed != nil && len(u.proposed) == 0 {
 		return
 	}
 	epoch := n.proposer.Epoch()
-	var used int64
-	var told command.DiskCeiling
-	n.replica.View(func(m *fsm.Machine) { used, told = m.DiskCeiling(epoch) })
+	var used, resident int64
+	var told command.Capacity
+	n.replica.View(func(m *fsm.Machine) {
+		used, told = m.Capacity(epoch)
+		resident = m.CountedMemory()
+	})
 	free, err := n.diskFree()
 	if err != nil || epoch == 0 {
 		return
@@ -190,17 +209,31 @@ func (n *Node) proposeCeiling() {
 	if u.overrun = memoryOverrun(state) || u.overrun && state.Raised&alarm.Memory != 0; u.overrun {
 		room = -quota.Overdraft // no more fanouts
 	}
-	ceiling := max(used+room, 1)
-	old, congested := int64(told.Bytes), n.congested()
-	if old != 0 && congested == told.Congested && max(ceiling-old, old-ceiling) <= max(room/8, 1<<20) {
+	cmd := &command.Capacity{
+		Ceiling:   uint64(max(used+room, 1)),
+		Disk:      uint64(diskCapacity(used + free - state.DiskLimit)),
+		Memory:    uint64(n.limits.VHostCapacity(n.cfg.MessageMemory + n.cfg.SnapshotBytes/4)),
+		Congested: n.congested(),
+	}
+	if cmd.Congested == told.Congested && similar(cmd.Ceiling, told.Ceiling, used) &&
+		similar(cmd.Disk, told.Disk, used) && similar(cmd.Memory, told.Memory, resident) {
 		return
 	}
 	u.proposed = make(waiter, 1)
-	cmd := &command.DiskCeiling{Bytes: uint64(ceiling), Congested: congested}
 	lane := n.proposer.Lane(broker{n}.originOf(cmd))
 	lane.Propose(cmd, u.proposed, 0)
 	lane.Send()
 }
+
+// similar reports whether a capacity differs from the old one by at most an eighth of its room.
+func similar(now, old uint64, used int64) bool {
+	return (now == 0) == (old == 0) && int64(max(now, old)-min(now, old)) <= max((int64(now)-used)/8, 1<<20)
+}
+
+// diskCapacity returns what vhosts may divide of the bytes that fit a disk before its alarm. The rest
+// is for publishes that are on their way when a vhost is blocked. It returns 0 if even a node without
+// messages would have the alarm.
+func diskCapacity(bytes int64) int64 { return max(bytes-min(bytes/4, 64<<20), 0) }
 
 // congested reports whether messages that no snapshot has exceed their share of the memory. A
 // snapshot is then due.

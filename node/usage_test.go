@@ -44,7 +44,7 @@ func TestFullVHost(t *testing.T) {
 			t.Fatalf("confirmed: %v", !want)
 		}
 	}
-	within(t, "the node to find the vhost full", func() bool { return n.usage.fullReason("/") != "" })
+	within(t, "the node to find the vhost full", func() bool { return n.usage.fullReason("/", false) != "" })
 
 	careless, unconfirmed := dial(t, n)
 	defer careless.Close()

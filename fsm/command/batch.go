@@ -282,7 +282,7 @@ var makers = [...]func() Command{
 	KindSessionOpen:          func() Command { return new(SessionOpen) },
 	KindSessionClose:         func() Command { return new(SessionClose) },
 	KindSessionSave:          func() Command { return new(SessionSave) },
-	KindDiskCeiling:          func() Command { return new(DiskCeiling) },
+	KindCapacity:             func() Command { return new(Capacity) },
 	KindSetClockOffset:       func() Command { return new(SetClockOffset) },
 	KindForget:               func() Command { return new(Forget) },
 }

@@ -38,8 +38,10 @@ var vhostMakers = map[string]func(l *line) command.Command{
 		return c
 	},
 	"open-channel": func(l *line) command.Command { return &command.ChannelOpen{Channel: l.channel()} },
-	"disk-ceiling": func(l *line) command.Command { return &command.DiskCeiling{Bytes: l.parse(l.word())} },
-	"seed":         func(l *line) command.Command { return &command.Seed{VHost: l.word()} },
+	"capacity": func(l *line) command.Command {
+		return &command.Capacity{Ceiling: l.parse(l.word()), Disk: l.parse(l.word()), Memory: l.parse(l.word())}
+	},
+	"seed": func(l *line) command.Command { return &command.Seed{VHost: l.word()} },
 }
 
 // limits reads NAME=NUMBER, NAME= to clear one, and clear-all.
@@ -108,7 +110,9 @@ func (g *Generator) aboutVHosts() command.Command {
 		if g.chance(30) {
 			return &command.GlobalParameterPut{Name: "max_vhost_unacked", Value: g.pick("1", "3", "1000")}
 		}
-		return &command.DiskCeiling{Bytes: uint64(g.r.IntN(10_000)), Congested: g.chance(50)}
+		return &command.Capacity{
+			Ceiling: uint64(g.r.IntN(10_000)), Disk: uint64(g.r.IntN(3) * 10_000), Memory: uint64(g.r.IntN(4) * 30_000), Congested: g.chance(50),
+		}
 	case 0, 1, 2:
 		return g.putVHost()
 	case 3:

@@ -15,7 +15,7 @@ func QueueMemory(spec *command.QueueDeclare) int64 {
 // CountIn has a new queue count itself, its messages and its consumers in an account.
 func (q *Queue) CountIn(a *quota.Account) {
 	q.account = a
-	a.Entities += q.memory()
+	a.AddEntities(q.memory())
 }
 
 // memory returns the counted memory of the queue itself. Hidden and deleted queues have none.
@@ -148,37 +148,37 @@ func ConsumerMemory(spec *command.Consume) int64 {
 // count counts a consumer that has joined its channel, or releases one that has left if sign is -1.
 // A channel counts in the account of its oldest consumer.
 func (c *Consumer) count(sign int64) {
-	c.Queue.account.Clients += sign * ConsumerMemory(&c.Spec)
+	c.Queue.account.AddClients(sign * ConsumerMemory(&c.Spec))
 	ch := c.Channel
 	if ch.account != nil {
-		ch.account.Clients -= quota.Channel
+		ch.account.AddClients(-quota.Channel)
 		ch.account = nil
 	}
 	if len(ch.consumers) > 0 {
 		ch.account = ch.consumers[0].Queue.account
-		ch.account.Clients += quota.Channel
+		ch.account.AddClients(quota.Channel)
 	}
 }
 
 // CountIn has a new cache count its values in an account, as part of the topology.
 func (d *Dedup) CountIn(a *quota.Account) {
 	d.account = a
-	a.Entities += quota.Cache
+	a.AddEntities(quota.Cache)
 }
 
 // count counts values, or releases them if n is negative.
 func (d *Dedup) count(n int) {
 	if d.ofMessages {
-		d.account.Index += int64(n) * quota.CacheValue
+		d.account.AddMessages(0, int64(n)*quota.CacheValue)
 	} else {
-		d.account.Entities += int64(n) * quota.CacheValue
+		d.account.AddEntities(int64(n) * quota.CacheValue)
 	}
 }
 
 // Drop releases the cache from its account. It must not be used afterwards.
 func (d *Dedup) Drop() {
 	d.count(-d.values.count)
-	d.account.Entities -= quota.Cache
+	d.account.AddEntities(-quota.Cache)
 }
 
 // Recount adds the cache to counts, for tests.

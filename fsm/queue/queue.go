@@ -467,7 +467,7 @@ func (q *Queue) purge(n uint64) {
 // returns the number of ready messages. Deliveries of its messages count as settled.
 func (q *Queue) Delete() int {
 	n := q.Ready()
-	q.account.Entities -= q.memory()
+	q.account.AddEntities(-q.memory())
 	if q.dedup != nil {
 		q.dedup.Drop()
 	}

@@ -87,7 +87,7 @@ func (s *Store) serves(epoch uint64) bool { return epoch == here || s.Serve == n
 func NewStore(records command.Records) *Store {
 	s := &Store{records: records, limit: -1, Meter: meter.Unlimited()}
 	defaults := limit.FromParameters(nil)
-	s.unowned = quota.NewAccount("", new(quota.Pool), &defaults, func() int64 { return 0 })
+	s.unowned = quota.NewAccount("", new(quota.Pool), &defaults)
 	s.messages.dropped = s.dropped
 	return s
 }

@@ -30,6 +30,8 @@ const (
 	OfDisk
 	OfMessageBytes
 	OfIndex
+	OfDiskShare
+	OfMemoryShare
 )
 
 // Ordinary publishers fill a disk slowly, and the alarm blocks them without loss. So the ceiling
@@ -55,11 +57,13 @@ func (a *Account) Lacks(l Load) Shortage {
 	case l.Index > 0 && !a.index().fits(l.Index):
 		return OfIndex
 	}
-	return None
+	return a.exceedsShare(l)
 }
 
 // HasIndexRoom reports whether the index may grow by so many bytes.
-func (a *Account) HasIndexRoom(bytes int64) bool { return a.index().fits(bytes) }
+func (a *Account) HasIndexRoom(bytes int64) bool {
+	return a.index().fits(bytes) && a.memoryShare(a.Index).fits(bytes)
+}
 
 // Admit is Lacks for messages that are rejected or dropped if they do not fit. It counts that.
 func (a *Account) Admit(l Load) Shortage {
@@ -80,7 +84,7 @@ func (a *Account) Admit(l Load) Shortage {
 // holds nothing else could never be drained. own is what their queue holds.
 func (a *Account) MayOverdraw(l, own Load) bool {
 	bytes, index := a.messages(), a.index()
-	return a.pool.fits(l) &&
+	return a.pool.fits(l) && (l.Bytes <= smallLoad || a.exceedsShare(Load{l.Bytes - own.Bytes, l.Index - own.Index, l.Amplified}) == None) &&
 		(l.Bytes == 0 || l.Bytes <= bytes.Limit && (bytes.Used-own.Bytes+l.Bytes)/2 <= bytes.Limit) &&
 		(index.Used-own.Index+l.Index)/2 <= index.Limit
 }
@@ -112,7 +116,8 @@ func (a *Account) NearlyFull() Shortage {
 
 // Tight reports whether nodes should check the use of the vhost or their disk now.
 func (a *Account) Tight() bool {
-	return a.NearlyFull() != None || a.pool.Messages > a.pool.Ceiling
+	return a.NearlyFull() != None || a.pool.Messages > a.pool.Ceiling ||
+		a.messagesShare().nearlyFull() || a.memoryShare(a.Index).nearlyFull()
 }
 
 // Describe names the limit of a shortage and its setting.
@@ -124,6 +129,10 @@ func (a *Account) Describe(s Shortage) string {
 	case OfIndex:
 		return fmt.Sprintf("vhost '%s' is limited to %d MiB of memory for the index of its messages (global parameter %s)",
 			a.vhost, a.defaults[limit.IndexMemory], limit.All[limit.IndexMemory].Name)
+	case OfDiskShare:
+		return a.describeShare("disk", "disk-free-limit")
+	case OfMemoryShare:
+		return a.describeShare("memory", "memory-high-watermark")
 	case OfDisk:
 		return "a node has no room for a copy of the message in each queue (setting disk-free-limit or memory-high-watermark)"
 	}

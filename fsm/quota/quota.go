@@ -27,11 +27,15 @@ type Counts struct {
 
 // A Pool is what the accounts of one machine share.
 type Pool struct {
+	VHosts   int64 // number of accounts
 	Messages int64 // sum of all accounts
+	Resident int64 // sum of their topologies and indexes
+
+	Capacity
 	// Ceiling is the value of Messages at which the fullest node raises its disk alarm; see
-	// command.DiskCeiling.
+	// command.Capacity.
 	Ceiling   int64
-	Congested bool // any node is; see command.DiskCeiling
+	Congested bool // any node is; see command.Capacity
 }
 
 // An Account holds the counts and the limits of one vhost.
@@ -50,13 +54,21 @@ type Account struct {
 	vhost    string
 	pool     *Pool
 	defaults *limit.Values
-	routing  func() int64
+	routing  int64 // memory of exchanges and bindings
 }
 
-// NewAccount returns the account of a new vhost. routing returns the memory of its exchanges and
-// bindings.
-func NewAccount(vhost string, pool *Pool, defaults *limit.Values, routing func() int64) *Account {
-	return &Account{MaxTopology: -1, MaxMessages: -1, vhost: vhost, pool: pool, defaults: defaults, routing: routing}
+// NewAccount adds the account of a new vhost to a pool.
+func NewAccount(vhost string, pool *Pool, defaults *limit.Values) *Account {
+	pool.VHosts++
+	return &Account{MaxTopology: -1, MaxMessages: -1, vhost: vhost, pool: pool, defaults: defaults}
+}
+
+// Close removes the account of a deleted vhost from its pool.
+func (a *Account) Close() {
+	a.pool.VHosts--
+	a.pool.Messages -= a.Messages
+	a.pool.Resident -= a.memory()
+	a.pool = &Pool{Ceiling: Unlimited}
 }
 
 // AddMessages counts copies of messages, or releases them if the arguments are negative.
@@ -64,10 +76,30 @@ func (a *Account) AddMessages(bytes, index int64) {
 	a.Messages += bytes
 	a.pool.Messages += bytes
 	a.Index += index
+	a.pool.Resident += index
 }
 
+// AddEntities changes Counts.Entities.
+func (a *Account) AddEntities(bytes int64) { a.add(&a.Entities, bytes) }
+
+// AddClients changes Counts.Clients.
+func (a *Account) AddClients(bytes int64) { a.add(&a.Clients, bytes) }
+
+// AddRouting counts or releases the memory of exchanges and bindings.
+func (a *Account) AddRouting(bytes int64) { a.add(&a.routing, bytes) }
+
+func (a *Account) add(count *int64, bytes int64) {
+	*count += bytes
+	a.pool.Resident += bytes
+}
+
+func (a *Account) memory() int64 { return a.Entities + a.Clients + a.routing + a.Index }
+
 // A Gauge is a use and its limit, in bytes.
-type Gauge struct{ Used, Limit int64 }
+type Gauge struct {
+	Used, Limit int64
+	Share       bool // the limit is the vhost's share of the nodes, not a setting
+}
 
 func (g Gauge) fits(bytes int64) bool { return bytes <= g.Limit-g.Used }
 
@@ -77,9 +109,9 @@ type Usage struct {
 	Rejected, Forgotten       uint64 // see Account
 }
 
-// Usage returns the use of each limit.
+// Usage returns the use of each resource, with the lower of its limit and its share.
 func (a *Account) Usage() Usage {
-	return Usage{a.topology(), a.messages(), a.index(), a.Rejected, a.Forgotten}
+	return Usage{a.topology(), a.messages().lower(a.messagesShare()), a.index().lower(a.memoryShare(a.Index)), a.Rejected, a.Forgotten}
 }
 
 func limitOr(set, otherwise int64) int64 {
@@ -89,13 +121,22 @@ func limitOr(set, otherwise int64) int64 {
 	return set
 }
 
-func (a *Account) topology() Gauge {
-	return Gauge{a.Entities + a.Clients + a.routing(), limitOr(a.MaxTopology, a.defaults[limit.TopologyMemory]<<20)}
+func (a *Account) maxTopology() int64 {
+	return limitOr(a.MaxTopology, a.defaults[limit.TopologyMemory]<<20)
 }
 
-func (a *Account) messages() Gauge { return Gauge{a.Messages, limitOr(a.MaxMessages, Unlimited)} }
+func (a *Account) topology() Gauge {
+	used := a.memory() - a.Index
+	return Gauge{Used: used, Limit: a.maxTopology()}.lower(a.memoryShare(used))
+}
 
-func (a *Account) index() Gauge { return Gauge{a.Index, a.defaults[limit.IndexMemory] << 20} }
+func (a *Account) messages() Gauge {
+	return Gauge{Used: a.Messages, Limit: limitOr(a.MaxMessages, Unlimited)}
+}
+
+func (a *Account) index() Gauge {
+	return Gauge{Used: a.Index, Limit: a.defaults[limit.IndexMemory] << 20}
+}
 
 // HasTopologyRoom reports whether the topology may grow by so many bytes.
 func (a *Account) HasTopologyRoom(bytes int64) bool { return bytes <= 0 || a.topology().fits(bytes) }
@@ -107,7 +148,9 @@ func (a *Account) AdmitTopology(bytes int64, kind, name string) *command.Error {
 		return nil
 	}
 	g, setting := a.topology(), "vhost limit "+command.MaxTopologyBytes
-	if a.MaxTopology < 0 {
+	if g.Share {
+		setting = "low on memory: its share of the smallest node, setting memory-high-watermark"
+	} else if a.MaxTopology < 0 {
 		setting += ", or global parameter " + limit.All[limit.TopologyMemory].Name
 	}
 	return command.RefuseLimit(command.PreconditionFailed,
@@ -115,13 +158,14 @@ func (a *Account) AdmitTopology(bytes int64, kind, name string) *command.Error {
 		kind, name, bytes, a.vhost, g.Used, g.Limit, setting)
 }
 
-// minClients is the memory that the clients of any vhost may use.
+// minClients is the memory that the clients of a vhost may use, however low its limit is.
 const minClients = 16 << 20
 
-// AdmitClient is AdmitTopology for a consumer or a session. Clients have a reserve beyond the limit,
-// so that they can drain a full vhost.
+// AdmitClient is AdmitTopology for a consumer or a session. Clients have a reserve beyond the limit
+// and the share, so that they can drain a full vhost.
 func (a *Account) AdmitClient(bytes int64, kind, name string) *command.Error {
-	if a.Clients+bytes <= max(minClients, a.topology().Limit/4) {
+	share := a.pool.share(a.pool.Memory, a.pool.Resident-a.memory(), 0)
+	if a.Clients+bytes <= min(max(minClients, a.maxTopology()/4), share/4) {
 		return nil
 	}
 	return a.AdmitTopology(bytes, kind, name)

@@ -333,7 +333,7 @@ func (t *Topology) destination(id identity) (*destination, *command.Error) {
 // link puts a new binding in its lists.
 func (t *Topology) link(b *binding) {
 	t.bindings[b.identity] = b
-	t.memory += b.memory()
+	t.count(b.memory())
 	t.serial++
 	b.serial = t.serial
 	t.orderedBindings.Add(b)
@@ -363,7 +363,7 @@ func (t *Topology) link(b *binding) {
 // dropBinding removes a binding from its lists.
 func (t *Topology) dropBinding(b *binding) {
 	shrink.Delete(&t.bindings, &t.bindingsPeak, b.identity)
-	t.memory -= b.memory()
+	t.count(-b.memory())
 	t.orderedBindings.Delete(b)
 	t.all.drop(b)
 	b.from.out.drop(b)

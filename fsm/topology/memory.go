@@ -21,8 +21,14 @@ func (t *Topology) CountMemory() (bytes int64) {
 	return bytes
 }
 
-// Limit has an account admit each new exchange and binding.
+// Limit has an account admit and count each new exchange and binding.
 func (t *Topology) Limit(a *quota.Account) { t.account = a }
+
+func (t *Topology) count(bytes int64) {
+	if t.memory += bytes; t.account != nil {
+		t.account.AddRouting(bytes)
+	}
+}
 
 func (t *Topology) admit(bytes int64, kind, name string) *command.Error {
 	if t.account == nil {

@@ -201,7 +201,7 @@ func (t *Topology) add(def Exchange) {
 		x.hashProperty, _ = property.(string)
 	}
 	t.exchanges[def.Name] = x
-	t.memory += x.memory()
+	t.count(x.memory())
 	t.orderedExchanges.Add(x)
 }
 
@@ -381,7 +381,7 @@ func (t *Topology) RemoveExchange(name string) {
 	}
 	x.gone = true
 	shrink.Delete(&t.exchanges, &t.exchangesPeak, x.Name)
-	t.memory -= x.memory()
+	t.count(-x.memory())
 	t.orderedExchanges.Delete(x)
 	if t.onRemove != nil {
 		t.onRemove(x.Name)

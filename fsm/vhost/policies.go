@@ -98,7 +98,7 @@ func (v *VHost) putPolicy(c *command.PolicyPut) *command.Error {
 		if err := v.Account.AdmitTopology(growth, "policy", c.Name); err != nil {
 			return err
 		}
-		v.Account.Entities += growth
+		v.Account.AddEntities(growth)
 		set.Put(p)
 		v.rollOut(policy.Change{Old: old, New: p}, c.Operator, p.ID)
 	}
@@ -132,7 +132,7 @@ func (v *VHost) clearPolicy(c *command.PolicyClear) *command.Error {
 	if !set.Delete(c.Name) {
 		return command.Refuse(command.NotFound, "Parameter does not exist")
 	}
-	v.Account.Entities -= old.Memory()
+	v.Account.AddEntities(-old.Memory())
 	v.rollOut(policy.Change{Old: old}, c.Operator, v.nextID())
 	v.happened("policy.cleared", "name", c.Name, "vhost", v.Name)
 	return nil

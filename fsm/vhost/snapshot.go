@@ -285,7 +285,7 @@ func (v *VHost) ReadPolicy(l *Loader, r *encoding.Reader) {
 	if p == nil {
 		return
 	}
-	v.Account.Entities += p.Memory()
+	v.Account.AddEntities(p.Memory())
 	if v.policies.set(operator).Put(p) {
 		r.Fail("policy %q comes twice", p.Name)
 	}

@@ -138,7 +138,7 @@ func New(name string, s *Shared) *VHost {
 		queues: make(map[string]*queue.Queue), born: make(map[string]uint64),
 		histories: make(histories), caches: make(caches),
 	}
-	v.Account = quota.NewAccount(name, &s.Pool, &s.Limits, v.Topology.Memory)
+	v.Account = quota.NewAccount(name, &s.Pool, &s.Limits)
 	v.Topology.Limit(v.Account)
 	v.Jobs.vhost = v
 	v.Topology.OnRemove(func(exchange string) {

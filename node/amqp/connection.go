@@ -93,6 +93,7 @@ type connection struct {
 	blocked   string // why publishing is blocked; empty: it is not
 	alarm     string // why the node blocks all publishers
 	forRoom   bool   // a publish waits because its vhost is full
+	confirmed bool   // that publish has a confirm or a transaction
 	toldOfIt  bool   // connection.blocked was sent
 
 	// Reused, so that frequent methods and commands need no allocation.
@@ -223,7 +224,7 @@ func (c *connection) handleRequests(r session.Requests) {
 // blockedBy returns why publishing is blocked now.
 func (c *connection) blockedBy() string {
 	if c.alarm == "" && c.forRoom {
-		return c.s.Full(c.vhost)
+		return c.s.Full(c.vhost, c.confirmed)
 	}
 	return c.alarm
 }

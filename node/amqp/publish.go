@@ -18,12 +18,12 @@ const (
 	lookAhead = 64
 )
 
-// mustBlock reports whether the next publish must wait. A full vhost blocks only channels without
-// confirms or transactions, because their clients would not learn of a rejection.
+// mustBlock reports whether the next publish must wait.
 func (ch *channel) mustBlock() bool {
 	c := ch.c
-	if c.blocked == "" && !ch.confirms.on && ch.tx == nil {
-		c.blocked = c.s.Full(c.vhost)
+	if c.blocked == "" {
+		c.confirmed = ch.confirms.on || ch.tx != nil
+		c.blocked = c.s.Full(c.vhost, c.confirmed)
 		c.forRoom = c.blocked != ""
 	}
 	return c.blocked != ""

@@ -3047,7 +3047,8 @@ components:
       required: [bytes, limit]
       properties:
         bytes: {type: integer}
-        limit: {type: integer, description: '-1 is none'}
+        limit: {type: integer, description: 'The lower of the limit and the share of the vhost; -1 is none'}
+        share: {type: boolean, description: 'The limit is the share of the memory or disk of the smallest node, and changes with the use of other vhosts'}
       additionalProperties: false
     VHostPut:
       type: object

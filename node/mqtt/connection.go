@@ -79,7 +79,7 @@ type connection struct {
 
 	known   bool   // the machine may hold something of this connection
 	counted bool   // for limits
-	blocked string // why publishing is blocked; empty: it is not
+	alarm   string // why the node blocks all publishers
 	held    held
 	filters *filters // of the packet that is being handled; nil: none
 
@@ -321,8 +321,11 @@ func (c *connection) awaitRoom() {
 	}()
 }
 
+// blocked reports whether publishes must wait.
+func (c *connection) blocked() bool { return c.alarm != "" || c.s.Full(c.vhost, true) != "" }
+
 // excuse tells the socket whether packets wait because of this node, and not because the client
 // does not read our answers.
 func (c *connection) excuse() {
-	c.s.Socket.Excuse(c.waiting && c.out.answers < maxUnwritten && (c.blocked != "" || c.flow.Room() != nil || !c.out.full()))
+	c.s.Socket.Excuse(c.waiting && c.out.answers < maxUnwritten && (c.blocked() || c.flow.Room() != nil || !c.out.full()))
 }

@@ -26,9 +26,9 @@ func (c *connection) stateName() string {
 	switch {
 	case c.state >= stateLeaving:
 		return "closing"
-	case c.blocked != "" && c.sent+uint64(len(c.held)) > 0:
+	case c.blocked() && c.sent+uint64(len(c.held)) > 0:
 		return "blocked"
-	case c.blocked != "":
+	case c.blocked():
 		return "blocking"
 	case c.flow.Room() != nil || c.flow.Full():
 		return "flow"

@@ -304,7 +304,7 @@ func TestHeld(t *testing.T) {
 		return (&mqtt.Publish{QoS: 1, ID: 1, Topic: []byte("a"), Payload: []byte(body)}).Append(nil, mqtt.V311)
 	}
 	ping := []byte{byte(mqtt.PINGREQ) << 4, 0}
-	c.blocked = "memory"
+	c.alarm = "memory"
 	send(publish("1"), ping, publish("2"), ping)
 	if got := c.out.buffered(); got != 4 || len(log.bodies) != 0 || c.waiting {
 		t.Errorf("%d bytes for the client, want 2 answers to pings; published: %q", got, log.bodies)
@@ -318,7 +318,7 @@ func TestHeld(t *testing.T) {
 	if got := c.out.buffered(); got != 8 || !c.waiting {
 		t.Errorf("%d bytes for the client: the ping behind a large message must wait", got)
 	}
-	c.blocked = ""
+	c.alarm = ""
 	c.handlePackets()
 	if got := c.out.buffered(); got != 10 || !slices.Equal(log.bodies, []string{"1", "2", large}) {
 		t.Errorf("%d bytes for the client, %d messages published after the alarm", got, len(log.bodies))

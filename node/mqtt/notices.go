@@ -122,7 +122,7 @@ func (c *connection) tell(cmd command.Command) { c.s.Proposer.Propose(cmd, nil, 
 func (c *connection) handleRequests(r session.Requests) {
 	r.Describe(c.info)
 	if r.Blocked != nil {
-		c.blocked = *r.Blocked
+		c.alarm = *r.Blocked
 	}
 	if r.CheckUser && c.s.Permissions.UserDeleted() {
 		c.force(mqtt.NotAuthorized, "user '"+c.user+"' was deleted")

@@ -34,7 +34,7 @@ func (c *connection) handlePackets() {
 		case size == 0:
 			c.readOn()
 			return
-		case p.Type == mqtt.PUBLISH && (c.blocked != "" || len(c.held) > 0) && c.held.add(p):
+		case p.Type == mqtt.PUBLISH && (c.blocked() || len(c.held) > 0) && c.held.add(p):
 			c.reader.Take(size)
 			continue
 		case len(c.held) > 0 && !overtakes(p.Type), !c.mayHandle(p):
@@ -91,7 +91,7 @@ func (c *connection) mayHandle(p mqtt.Packet) bool {
 		return false
 	case p.Type == mqtt.PINGREQ, p.Type == mqtt.DISCONNECT:
 		return true
-	case p.Type == mqtt.PUBLISH && c.blocked != "":
+	case p.Type == mqtt.PUBLISH && c.blocked():
 		return false
 	}
 	return c.flow.MayRead()

@@ -6,7 +6,7 @@ import "sync/atomic"
 type Limits struct {
 	mostConnections, mostChannels, mostBytes atomic.Int64
 	connections, channels, bytes             atomic.Int64
-	memory                                   atomic.Int64
+	memory, vhostMemory                      atomic.Int64
 	shares                                   shares
 
 	// Sockets returns how many descriptors the sessions may use; nil: no limit.

@@ -103,9 +103,9 @@ type Config struct {
 	// Listened reports whether any queue may get the events of a vhost. Without it, OnEvent takes
 	// them all.
 	Listened func(vhost string) bool
-	// Full names the limit on messages that a vhost has nearly reached, or returns "". The session is
-	// woken when the vhost has room again.
-	Full func(vhost string) string
+	// Full returns why a vhost blocks its publishers, or "". confirmed is set for a publisher that would
+	// learn of a rejection. The session is woken when a reason ends.
+	Full func(vhost string, confirmed bool) string
 	// Taps say which messages are copied for the firehose.
 	Taps *atomic.Pointer[Taps]
 }
@@ -121,7 +121,7 @@ func (c Config) withDefaults() Config {
 		c.ClusterTime = time.Now
 	}
 	if c.Full == nil {
-		c.Full = func(string) string { return "" }
+		c.Full = func(string, bool) string { return "" }
 	}
 	if c.Limits == nil {
 		c.Limits = new(Limits)

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"warren/fsm/command"
+	"warren/fsm/quota"
 )
 
 // The memory of idle objects, in bytes.
@@ -15,15 +16,30 @@ const (
 	wrapperCost  = 24 << 10 // of TLS, and of a WebSocket
 )
 
+// Connections and the state of vhosts have one budget of memory: nine tenths of the watermark, which
+// is the limit of the garbage collector. Each may use what the other leaves.
 const (
-	// connectionPart is the divisor of the memory watermark that gives the memory of all connections,
+	// connectionPart is the divisor of the watermark that bounds the memory of all connections,
 	// channels and consumers. They get at least minConnectionMemory.
-	connectionPart      = 3
+	connectionPart      = 2
 	minConnectionMemory = 128 << 20
-	// shareFactor is how many times as much as is left free a vhost may use. So one vhost gets
-	// 8/9 of a resource, and leaves the rest to the others.
-	shareFactor = 8
 )
+
+func (l *Limits) budget() int64 { return l.Memory() / 10 * 9 }
+
+// SetVHostMemory sets what the topologies and indexes of all vhosts use, in bytes.
+func (l *Limits) SetVHostMemory(n int64) { l.vhostMemory.Store(n) }
+
+// VHostCapacity returns the memory that connections, or so many bytes of messages, leave for
+// topologies and indexes. It returns 0 for a watermark so low that its purpose is to raise the alarm.
+func (l *Limits) VHostCapacity(messages int64) int64 {
+	if l.Memory() < minConnectionMemory {
+		return 0
+	}
+	l.shares.mu.Lock()
+	defer l.shares.mu.Unlock()
+	return max(l.budget()-max(l.shares.used.Memory, messages), l.Memory()/3)
+}
 
 // A Cost is what something uses of the resources that vhosts share.
 type Cost struct {
@@ -77,13 +93,13 @@ func (l *Limits) reserve(vhost string, c Cost) (*share, *command.Error) {
 		own = &share{vhost: vhost, working: make(chan struct{}, runtime.GOMAXPROCS(0))}
 	}
 	mine, total := own.used.plus(c), all.used.plus(c)
-	memory := max(l.Memory()/connectionPart, minConnectionMemory)
+	memory := max(min(l.Memory()/connectionPart, l.budget()-l.vhostMemory.Load()), minConnectionMemory)
 	switch {
-	case l.Memory() > 0 && mine.Memory > shareFactor*(memory-total.Memory):
+	case l.Memory() > 0 && mine.Memory > quota.ShareFactor*(memory-total.Memory):
 		all.refused.Add(1)
 		return nil, command.RefuseLimit(command.NotAllowed, "vhost '%s' has reached its share of this node's memory for connections, "+
 			"channels and consumers (%d MiB): close some, or raise --memory-high-watermark", vhost, own.used.Memory>>20)
-	case sockets > 0 && mine.Sockets > shareFactor*(sockets-total.Sockets):
+	case sockets > 0 && mine.Sockets > quota.ShareFactor*(sockets-total.Sockets):
 		all.refused.Add(1)
 		return nil, command.RefuseLimit(command.NotAllowed, "vhost '%s' has reached its share of this node's file descriptors "+
 			"(%d): close connections, or raise the limit of open files (ulimit -n)", vhost, own.used.Sockets)

@@ -91,3 +91,22 @@ func TestBusyVHostLeavesProcessors(t *testing.T) {
 		}
 	})
 }
+
+func TestConnectionsAndVHostsHaveOneBudget(t *testing.T) {
+	const mib = 1 << 20
+	l := new(Limits)
+	l.SetMemory(1000 * mib)
+	if got := l.VHostCapacity(100 * mib); got != 800*mib {
+		t.Errorf("messages leave %d MiB", got/mib)
+	}
+	l.SetVHostMemory(630 * mib)
+	if open, _ := fill(l, "a", Cost{Memory: mib}); len(open) != 240 {
+		t.Errorf("vhosts leave %d MiB", len(open))
+	}
+	if got := l.VHostCapacity(100 * mib); got != 660*mib {
+		t.Errorf("connections leave %d MiB", got/mib)
+	}
+	if l.SetMemory(1); l.VHostCapacity(0) != 0 {
+		t.Error("a watermark that only raises the alarm is divided")
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"warren/fsm"
 	"warren/fsm/command"
 	"warren/node/management/request"
 	"warren/protocol/wire"
@@ -74,6 +75,11 @@ func (c *call) publish() error {
 	// An AMQP publisher would be blocked; a request is refused.
 	if alarms := c.Cluster().Alarms; len(alarms) > 0 {
 		return request.Unavailable(fmt.Sprintf("publishers are blocked: %s is low on %s", alarms[0].Node, alarms[0].Resource))
+	}
+	var full string
+	var blocked bool
+	if c.View(func(m *fsm.Machine) { full, blocked = m.Full(c.Params["vhost"]) }); blocked {
+		return request.Unavailable("publishers are blocked: " + full)
 	}
 	if err := request.CheckShort("routing_key", *body.Key); err != nil {
 		return err

@@ -50,7 +50,10 @@ func usageFamily(s *scrape) {
 			labels := []string{"vhost", vhost, "resource", resources[i]}
 			s.put("warren_vhost_used_bytes", "Counted bytes of a vhost", prometheus.GaugeValue, float64(g.Used), labels)
 			if g.Limit != quota.Unlimited {
-				s.put("warren_vhost_limit_bytes", "Limit of the counted bytes of a vhost", prometheus.GaugeValue, float64(g.Limit), labels)
+				s.put("warren_vhost_limit_bytes", "The lower of the limit and the share of a vhost", prometheus.GaugeValue, float64(g.Limit), labels)
+			}
+			if g.Share {
+				s.put("warren_vhost_limit_is_share", "1 if the limit is the vhost's share of the smallest node", prometheus.GaugeValue, 1, labels)
 			}
 		}
 		labels := []string{"vhost", vhost}

@@ -111,7 +111,7 @@ func gaugeObject(g quota.Gauge) object {
 	if g.Limit == quota.Unlimited {
 		g.Limit = -1
 	}
-	return object{"bytes": g.Used, "limit": g.Limit}
+	return object{"bytes": g.Used, "limit": g.Limit, "share": g.Share}
 }
 
 // putVHost creates a vhost, or changes what the body names.

@@ -17,7 +17,7 @@ const isTrue = (v) => v === true;
 // used shows a use against its limit, as a warning from nine tenths on.
 function used(gauge) {
   if (gauge.limit < 0) return bytes(gauge.bytes);
-  const text = `${bytes(gauge.bytes)} of ${bytes(gauge.limit)}`;
+  const text = `${bytes(gauge.bytes)} of ${bytes(gauge.limit)}${gauge.share ? " (share)" : ""}`;
   return gauge.bytes >= 0.9 * gauge.limit ? state(text, "warn") : text;
 }
 
