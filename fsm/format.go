@@ -15,6 +15,7 @@ length.
     per epoch, and for the sessions of clients that are away:
                count; connections: number, vhost, exclusive queues' ids,
                count; channels: number, prefetch, last ordinal, whether it has no timeouts,
+               time until which they are postponed,
                count; consumers: id, queue id, declaration, priority, limit, delivered, gone
     ids of the waiting consumers, line after line, 0
     per queue, records:  chunks: distance to the one before + 1, flags, bitmap of what is present (unless
@@ -67,7 +68,7 @@ Optional state is in sections (sections.go). An unknown tag is an error.
     62         counted connections: count; epoch, number, vhost, user, count, channels
     63         a Seed was applied: 1
     90         sessions of MQTT clients: vhost, client, id, epoch and number of the connection, expiry, will,
-               its delay, lease time at which the client left, progress
+               its delay, lease time at which the client left, time until which its timer is postponed, progress
     91         per channel that remembers something of QoS 2: epoch, connection, number; ordinals of deliveries that
                the client has received: distance; 0; identifiers of its publishes: distance; 0
     92         per vhost with retained messages: vhost; topics: name, distance of the message's sequence (zigzag)

@@ -111,6 +111,7 @@ type Machine struct {
 	running        Work
 	place          place  // of the present command
 	lane           uint64 // its number
+	arrived        int64  // the time of its entry
 	due            []*due.Group
 	publish        command.Publish
 	settle         command.Settle

@@ -48,6 +48,12 @@ func (m *Machine) awaitGlobal(name string) {
 // consumerOverdue ends a consumer with an overdue delivery, and requeues its overdue deliveries. If
 // the client has cancelled the consumer before, the effect names only the delivery.
 func (m *Machine) consumerOverdue(c *queue.Consumer) {
+	cutoff, cost := m.leaseCutoff(c.Queue.Spec.VHost)
+	defer m.shared.Meter.Charge(cost, 1)
+	if !c.Overdue(cutoff) {
+		c.Channel.NotBefore = m.recheckAt()
+		return
+	}
 	ended := !c.Gone()
 	ms, _ := c.Timeout()
 	switch {
@@ -57,7 +63,7 @@ func (m *Machine) consumerOverdue(c *queue.Consumer) {
 	case !c.Expired():
 		m.overdue(c.Channel, "", c.Queue, ms)
 	}
-	c.Revoke(m.shared.Meter)
+	c.Revoke(m.shared.Meter, cutoff)
 	if ended {
 		m.left(c)
 	}
@@ -66,11 +72,16 @@ func (m *Machine) consumerOverdue(c *queue.Consumer) {
 // getsOverdue requeues overdue deliveries of basic.get on a channel. The timer of a channel belongs to
 // no vhost, so jobs do not precede it. But a job may hold the committed acks of these deliveries.
 func (m *Machine) getsOverdue(ch *queue.Channel) {
-	if name := m.epochOf(ch.Owner).connections[ch.Owner.Conn].vhost; m.shared.Blocks(name) {
+	name := m.epochOf(ch.Owner).connections[ch.Owner.Conn].vhost
+	if m.shared.Blocks(name) {
 		m.vhosts[name].Jobs.Run()
 		return
 	}
-	if q := ch.RevokeGets(m.shared.Meter); q != nil {
+	cutoff, cost := m.leaseCutoff(name)
+	defer m.shared.Meter.Charge(cost, 1)
+	if !ch.GetsOverdue(cutoff) {
+		ch.NotBefore = m.recheckAt()
+	} else if q := ch.RevokeGets(m.shared.Meter, cutoff); q != nil {
 		m.overdue(ch, "", q, q.Settings().AckTimeout)
 	}
 }

@@ -46,12 +46,23 @@ const lagAfter = 100
 
 // Lags implements vhost.Callbacks.
 func (m *callbacks) Lags(vhost string) bool {
-	t := m.turns.tenants[vhost]
-	if t == nil {
-		return false
-	}
-	return slices.ContainsFunc(t.commands.lanes, func(l *lane) bool {
-		m.shared.Meter.Charge(laneCost, 1)
-		return m.shared.Now-l.runs[0].arrived > lagAfter
-	})
+	cutoff, cost := m.leaseCutoff(vhost)
+	m.shared.Meter.Charge(cost, 1)
+	return m.shared.Now-cutoff > lagAfter
 }
+
+// leaseCutoff returns when the oldest waiting command of a vhost arrived, or the present time. A
+// lease that ended later must not expire yet, because a waiting command may have renewed it in time.
+// Charge the cost after the work, which a spent meter would prevent.
+func (s *state) leaseCutoff(vhost string) (at int64, cost meter.Cost) {
+	at = s.shared.Now
+	if t := s.turns.tenants[vhost]; t != nil {
+		for _, l := range t.commands.lanes {
+			at, cost = min(at, l.runs[0].arrived), cost+laneCost
+		}
+	}
+	return at, cost
+}
+
+// recheckAt returns when to check a lease again that ended after its cutoff.
+func (s *state) recheckAt() int64 { return s.shared.Now + lagAfter }

@@ -130,3 +130,87 @@ func TestJobsStarveNoLane(t *testing.T) {
 		}
 	}
 }
+
+// lateBy sends a command behind a flood of its lane, and lets time pass while it waits.
+func (f *feed) lateBy(ms int64, c command.Command) {
+	f.declare("flood")
+	f.m.SetSlice(testSlice)
+	f.send(from("/", 1, 2000, publishing("flood", 1)), from("/", 1, 1, c))
+	for range 3 {
+		f.at(f.m.Now() + ms/3)
+		f.reload()
+	}
+}
+
+// TestWaitingAckDoesNotTimeOut acknowledges one of two deliveries in time, but the ack waits for its
+// turn. Only the other delivery times out.
+func TestWaitingAckDoesNotTimeOut(t *testing.T) {
+	get := &command.Get{VHost: "/", Channel: worker, Queue: "q"}
+	for name, receive := range map[string][]command.Command{
+		"consumer":  {&command.Consume{VHost: "/", Channel: worker, Queue: "q", Tag: "t", Limit: 2}},
+		"basic.get": {get, get},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFeed(t)
+			f.do(&command.QueueDeclare{VHost: "/", Name: "q", Args: wire.Table{{Name: "x-consumer-timeout", Value: int32(1000)}}},
+				publishing("q", 1), publishing("q", 1))
+			f.do(receive...)
+			f.lateBy(3000, &command.Settle{Channel: worker, From: 1, To: 1, Disposition: command.Ack})
+			f.holds("q", 0, 0)
+			f.runUntil(f.m.Now())
+			f.runUntil(f.m.Now() + 1000)
+			f.holds("q", 1, 0)
+			if q, _ := f.m.Queue("/", "q"); q.Acked != 1 {
+				t.Errorf("%d messages were acknowledged", q.Acked)
+			}
+		})
+	}
+}
+
+// TestWaitingReconnect has an MQTT client reconnect, but its command waits for its turn. The time of
+// its arrival decides about the will and the session.
+func TestWaitingReconnect(t *testing.T) {
+	for _, c := range []struct {
+		willDelay, expiry uint64
+		away              int64
+		wills             int
+		resumed           bool
+	}{
+		{1000, 2000, 500, 0, true},
+		{1000, 2000, 1500, 1, true},
+		{1000, 2000, 2500, 1, false},
+		{0, 2000, 0, 1, true},
+		{1000, 0, 0, 1, false},
+	} {
+		f := newFeed(t)
+		f.declare("wills")
+		open := command.SessionOpen{VHost: "/", Client: "c", Conn: 1, Expiry: c.expiry, WillDelay: c.willDelay, Will: publishing("wills", 1).Append(nil)}
+		f.do(&open, &command.SessionClose{Conn: 1, Expiry: c.expiry, Will: true})
+		f.at(f.m.Now() + c.away)
+		open.Conn = 2
+		f.lateBy(3000, &open)
+		f.ticksUntil(command.KindSessionOpen)
+		resumed := slices.ContainsFunc(f.out.Results, func(r command.Result) bool { return r.Session != nil })
+		if wills := f.published("/", "wills"); wills != c.wills || resumed != c.resumed {
+			t.Errorf("%+v: %d wills; resumed: %v", c, wills, resumed)
+		}
+	}
+}
+
+// TestLaterCommandsDelayNoTimeout keeps commands waiting in a vhost all the time. A delivery still
+// times out.
+func TestLaterCommandsDelayNoTimeout(t *testing.T) {
+	f := newFeed(t)
+	f.declare("flood")
+	f.do(&command.QueueDeclare{VHost: "/", Name: "q", Args: wire.Table{{Name: "x-consumer-timeout", Value: int32(1000)}}},
+		publishing("q", 1), &command.Get{VHost: "/", Channel: worker, Queue: "q"})
+	f.m.SetSlice(testSlice)
+	for range 100 {
+		f.send(from("/", 1, 300, publishing("flood", 1)))
+		f.at(f.m.Now() + 200)
+	}
+	if len(f.m.Waiting(f.epoch)) == 0 {
+		t.Fatal("no command waits")
+	}
+	f.holds("q", 1, 0)
+}

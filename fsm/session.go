@@ -29,6 +29,7 @@ type session struct {
 	willDelay     uint64
 	progress      []byte // see command.SessionSave
 	left          int64  // lease time at which the client left, if it is away
+	notBefore     int64  // postpones its timer: see sessionDue
 	timer         due.Item
 	account       *quota.Account
 	counted       int64 // in account
@@ -60,10 +61,20 @@ func (s *session) Group() string { return s.vhost }
 
 // Due implements due.Timed.
 func (s *session) Due() (int64, bool) {
-	if at, ok := s.willAt(); ok {
-		return at, true // never later than the end
+	at, ok := s.willAt() // never later than the end
+	if !ok {
+		at, ok = s.endsAt()
 	}
-	return s.endsAt()
+	return max(at, s.notBefore), ok
+}
+
+// lapsed reports whether the will was due at cutoff, and whether the session had ended. A delay of 0
+// always has passed, even for a command that arrived before the client left.
+func (s *session) lapsed(cutoff int64) (will, ended bool) {
+	cutoff = max(cutoff, min(s.left+s.shared.Store.Unled, s.shared.Now))
+	willAt, hasWill := s.willAt()
+	endsAt, ends := s.endsAt()
+	return hasWill && willAt <= cutoff, ends && endsAt <= cutoff
 }
 
 // openSession gives a connection the session of a client.
@@ -122,11 +133,12 @@ func (m *Machine) resumed(v *listing, c *command.SessionOpen) *session {
 			return nil
 		}
 	}
-	if at, ok := s.endsAt(); c.Clean || ok && at <= m.shared.Now {
+	will, ended := s.lapsed(m.arrived)
+	if c.Clean || ended {
 		m.endSession(s)
 		return nil
 	}
-	if at, ok := s.willAt(); ok && at <= m.shared.Now {
+	if will {
 		m.publishWill(s)
 	}
 	return s
@@ -156,7 +168,7 @@ func (m *Machine) closeSession(e *epoch, c *command.SessionClose) {
 // connection held.
 func (m *Machine) detach(c *connection) {
 	s := c.session
-	s.left = m.LeaseTime()
+	s.left, s.notBefore = m.LeaseTime(), 0
 	if s.expiry > 0 {
 		m.handOver(s, m.away, m.away.connection(s.id))
 	} else {
@@ -244,7 +256,7 @@ func (m *Machine) endSession(s *session) {
 func (m *callbacks) EndSession(of command.Owner) {
 	if e := m.epochOf(of); e != nil && e.connections[of.Conn] != nil {
 		if s := e.connections[of.Conn].session; s != nil {
-			s.expiry = 0
+			s.expiry, s.notBefore = 0, 0
 			s.await()
 		}
 	}
@@ -263,12 +275,18 @@ func (m *Machine) publishWill(s *session) {
 	s.recount()
 }
 
-// sessionDue publishes the will of a client that is away, or ends its session.
+// sessionDue publishes the will of a client that is away, or ends its session. It postpones both while
+// a command waits that may be the client's timely reconnect.
 func (m *Machine) sessionDue(s *session) {
-	if at, ok := s.endsAt(); !ok || at > m.shared.Now {
-		m.publishWill(s)
-	} else {
+	cutoff, cost := m.leaseCutoff(s.vhost)
+	m.shared.Meter.Charge(cost, 1)
+	switch will, ended := s.lapsed(cutoff); {
+	case ended:
 		m.endSession(s)
+	case will:
+		m.publishWill(s)
+	default:
+		s.notBefore = m.recheckAt()
 	}
 }
 

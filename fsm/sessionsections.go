@@ -33,6 +33,7 @@ func writeSessions(m *Machine, w *encoding.Writer) {
 		w.Constant(s.will)
 		w.Uint(s.willDelay)
 		w.Uint(uint64(s.left))
+		w.Uint(uint64(s.notBefore))
 		w.Constant(s.progress)
 	})
 }
@@ -52,7 +53,7 @@ func readSessions(l *loader, r *encoding.Reader) {
 		s := &session{shared: l.shared, vhost: r.String(), client: r.String(), id: r.Bounded(l.shared.LastID), epoch: r.Uint()}
 		conn := r.Uint()
 		s.expiry, s.will, s.willDelay, s.left = r.Uint(), r.Bytes(), r.Uint(), int64(r.Bounded(1<<62))
-		s.progress = r.Bytes()
+		s.notBefore, s.progress = int64(r.Bounded(1<<62)), r.Bytes()
 		if r.Err() != nil {
 			return
 		}

@@ -71,7 +71,7 @@ func (m *Machine) applyCommands(e *epoch, h command.Header, commands []byte) (er
 		var p progress
 		if e == nil || t.left(a) > 0 && !t.full() && (a.waiting == 0 || a.byID[id] == nil) {
 			m.observe(ref.Position)
-			m.place, m.lane = place{m.shared.Index, ref.Position}, id.number
+			m.place, m.lane, m.arrived = place{m.shared.Index, ref.Position}, id.number, m.shared.Now
 			rest, done, err := m.runCommand(a, e, ref, commands, &p, max(t.left(a), m.quantum()))
 			if err != nil {
 				return fmt.Errorf("command %d: %w", ref.Position, err)
@@ -144,7 +144,7 @@ func (m *Machine) runLane(a *share) error {
 	for end := t.used + m.quantum(); len(l.runs) > 0 && t.used < end && t.left(a) > 0; {
 		r := &l.runs[0]
 		ref := command.Ref{Epoch: e.number, Batch: r.batch, Position: r.position}
-		m.place, m.lane = r.place, l.id.number
+		m.place, m.lane, m.arrived = r.place, l.id.number, r.arrived
 		rest, done, err := m.runCommand(a, e, ref, r.commands, &l.progress, m.quantum())
 		if err != nil {
 			return fmt.Errorf("waiting command %d of batch %d of epoch %d: %w", ref.Position, ref.Batch, ref.Epoch, err)

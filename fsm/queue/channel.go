@@ -24,6 +24,9 @@ type Channel struct {
 	ID       uint64        // in Store.Timers, unique among queues and consumers; 0: there was no basic.get
 	Patient  bool          // has no acknowledgement timeouts
 
+	// NotBefore postpones acknowledgement timeouts until this time. It only grows.
+	NotBefore int64
+
 	store      *Store
 	account    *quota.Account // see Consumer.count
 	unacked    uint32         // unsettled deliveries of consumers

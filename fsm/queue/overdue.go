@@ -158,8 +158,20 @@ func (o *ordinals) add(ch *Channel, ordinal uint64, live int) {
 // Group implements due.Member.
 func (c *Consumer) Group() string { return c.Queue.Spec.VHost }
 
-// Due returns when the oldest delivery of the consumer is overdue.
+// Due implements due.Timed.
 func (c *Consumer) Due() (int64, bool) {
+	at, ok := c.deadline()
+	return max(at, c.Channel.NotBefore), ok
+}
+
+// Overdue reports whether a delivery of the consumer was overdue at a time.
+func (c *Consumer) Overdue(cutoff int64) bool {
+	at, ok := c.deadline()
+	return ok && at <= cutoff
+}
+
+// deadline returns when the oldest delivery of the consumer is overdue.
+func (c *Consumer) deadline() (int64, bool) {
 	p := c.ackTimeout()
 	if c.unacked == 0 || p <= 0 {
 		return 0, false
@@ -186,13 +198,10 @@ func (c *Consumer) Expire() {
 	c.Cancel()
 }
 
-// Revoke requeues overdue deliveries of the consumer, the oldest first, as far as the meter allows.
-// That does not count for the delivery limit.
-func (c *Consumer) Revoke(b *meter.Meter) {
-	for !c.Queue.pauses(b) {
-		if at, ok := c.Due(); !ok || at > c.Queue.store.now {
-			break
-		}
+// Revoke requeues the deliveries that were overdue at cutoff, the oldest first, as far as the meter
+// allows. That does not count for the delivery limit.
+func (c *Consumer) Revoke(b *meter.Meter, cutoff int64) {
+	for !c.Queue.pauses(b) && c.Overdue(cutoff) {
 		c.Channel.revoke(c.held.first(c.Channel), b)
 	}
 	c.Channel.share()
@@ -256,8 +265,11 @@ func (ch *Channel) Group() string { return "" }
 // Due returns when a delivery of basic.get is overdue.
 func (ch *Channel) Due() (int64, bool) {
 	g, at := ch.getters.First()
-	return at, g != nil && !ch.Patient
+	return max(at, ch.NotBefore), g != nil && !ch.Patient
 }
+
+// GetsOverdue reports whether a delivery of basic.get was overdue at a time.
+func (ch *Channel) GetsOverdue(cutoff int64) bool { return ch.getters.Next(cutoff) != nil }
 
 // addGet counts a new delivery of basic.get.
 func (ch *Channel) addGet(q *Queue, ordinal uint64) {
@@ -322,11 +334,11 @@ func (q *Queue) awaitDeliveries() {
 	}
 }
 
-// RevokeGets requeues overdue deliveries of basic.get, as far as the meter allows. It returns the
-// queue of the first one, nil if there was none.
-func (ch *Channel) RevokeGets(b *meter.Meter) (first *Queue) {
+// RevokeGets is Consumer.Revoke for deliveries of basic.get. It returns the queue of the first one,
+// nil if there was none.
+func (ch *Channel) RevokeGets(b *meter.Meter, cutoff int64) (first *Queue) {
 	for {
-		g, _ := ch.getters.Next(ch.store.now).(*getter)
+		g, _ := ch.getters.Next(cutoff).(*getter)
 		if g == nil || g.queue.pauses(b) {
 			return first
 		}

@@ -86,12 +86,12 @@ func TestOldestOfEach(t *testing.T) {
 	}
 	allowance := meter.New(10 * meter.Message)
 	b.Expire()
-	b.Revoke(&allowance)
+	b.Revoke(&allowance, s.now)
 	if !allowance.Spent() || b.Unacked() != 1989 || q.Ready() != 10 || !ch.Revoked(4, 4) || ch.Revoked(24, 24) || ch.Revoked(2, 2) {
 		t.Errorf("%d unsettled and %d ready after an allowance of ten", b.Unacked(), q.Ready())
 	}
 	allowance = meter.New(10_000 * meter.Message)
-	b.Revoke(&allowance)
+	b.Revoke(&allowance, s.now)
 	if b.Unacked() != 5 {
 		t.Errorf("%d unsettled", b.Unacked())
 	}
@@ -170,7 +170,7 @@ func TestOverdueAmongMany(t *testing.T) {
 		}
 		b := meter.New(10 * meter.Message)
 		c.Expire()
-		c.Revoke(&b)
+		c.Revoke(&b, s.now)
 	}
 	if s.Timers.Next(2900) != nil || few.Unacked() != 0 || few.Ready() != consumers {
 		t.Errorf("%d are unacknowledged, %d are ready", few.Unacked(), few.Ready())

@@ -209,6 +209,7 @@ func (ch *Channel) Write(w *encoding.Writer) {
 	w.Uint(uint64(ch.Prefetch))
 	w.Uint(ch.Ordinal)
 	w.Flags(ch.Patient)
+	w.Uint(uint64(ch.NotBefore))
 }
 
 // Channel reads what Channel.Write wrote.
@@ -217,6 +218,7 @@ func (l *Loader) Channel(r *encoding.Reader, owner command.Owner) *Channel {
 	ch.Prefetch = uint32(r.Bounded(1<<32 - 1))
 	ch.Ordinal = r.Bounded(maxNumber)
 	ch.Patient = r.Flags(1) == 1
+	ch.NotBefore = int64(r.Bounded(maxNumber))
 	return ch
 }
 
