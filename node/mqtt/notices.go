@@ -47,6 +47,7 @@ func (c *connection) notice(n *session.Notice) {
 		c.publishesDone(int(n.Count), n.Unroutable > 0)
 	case session.Answered:
 		c.answered(n.Token, n.Result)
+		yieldAt(c.handled)
 	case session.Delivered:
 		if c.state == stateRunning {
 			c.delivered(n)

@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"bytes"
+	"runtime"
 
 	"warren/protocol/mqtt"
 )
@@ -69,11 +70,20 @@ func (c *connection) handleFilters() bool {
 			return false
 		}
 		f.handle(f.next)
+		yieldAt(f.next + 1)
 	}
 	c.filters = nil
 	f.end()
 	c.out.answers += c.out.buffered() - before
 	return true
+}
+
+// yieldAt lets other goroutines run after every so many filters or answers. Otherwise each step of
+// another client waits for the scheduler's 10 ms.
+func yieldAt(count int) {
+	if count%64 == 0 {
+		runtime.Gosched()
+	}
 }
 
 func (c *connection) handle(p mqtt.Packet) {

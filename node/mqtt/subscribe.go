@@ -19,6 +19,7 @@ type subscription struct {
 	filter     string // without the group of a shared subscription
 	identifier uint32 // 0: none
 	mqtt.Options
+	place int32 // in subscriptions.wildcards
 }
 
 func newSubscription(name string, o mqtt.Options, identifier uint32) *subscription {
@@ -26,6 +27,8 @@ func newSubscription(name string, o mqtt.Options, identifier uint32) *subscripti
 }
 
 func (s *subscription) shared() bool { return len(s.filter) < len(s.name) }
+
+func (s *subscription) wildcard() bool { return !s.shared() && strings.ContainsAny(s.filter, "+#") }
 
 // subscriptions are what the client has subscribed to.
 type subscriptions struct {
@@ -286,7 +289,11 @@ func (l *subscriptions) replace(old, s *subscription) {
 	if old != nil {
 		at, _ := l.find(old.name)
 		l.subscribed = slices.Delete(l.subscribed, at, at+1)
-		l.wildcards = slices.DeleteFunc(l.wildcards, func(o *subscription) bool { return o == old })
+		if last := len(l.wildcards) - 1; old.wildcard() {
+			l.wildcards[last].place = old.place
+			l.wildcards[old.place] = l.wildcards[last]
+			l.wildcards = slices.Delete(l.wildcards, last, last+1)
+		}
 		l.levels -= old.levels()
 		if old.NoLocal {
 			l.noLocal--
@@ -295,7 +302,8 @@ func (l *subscriptions) replace(old, s *subscription) {
 	if s != nil {
 		at, _ := l.find(s.name)
 		l.subscribed = slices.Insert(l.subscribed, at, s)
-		if !s.shared() && strings.ContainsAny(s.filter, "+#") {
+		if s.wildcard() {
+			s.place = int32(len(l.wildcards))
 			l.wildcards = append(l.wildcards, s)
 		}
 		l.levels += s.levels()
