@@ -196,7 +196,7 @@ func (d *Delayed) take(n uint64) *command.Message {
 	at, slot, _ := d.dues.lookup(n)
 	d.dues.remove(&d.q.store.dues, at, slot)
 	at, slot, _ = d.q.messages.lookup(n)
-	m := d.q.message(at, slot)
+	m := d.q.detach(at, slot, d.q.message(at, slot))
 	d.q.takeOut(at, slot)
 	if d.counts[m.Exchange]--; d.counts[m.Exchange] == 0 {
 		delete(d.counts, m.Exchange)

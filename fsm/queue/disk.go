@@ -150,7 +150,23 @@ type leaving struct {
 }
 
 // last returns a message that is about to leave the queue. It does not load its neighbours.
-func (q *Queue) last(at, slot int) *command.Message {
+func (q *Queue) last(at, slot int) *command.Message { return q.detach(at, slot, q.fetch(at, slot)) }
+
+// detach copies a message that may have been read from a record. In another queue, it would keep
+// the whole record in memory, which nothing counts.
+func (q *Queue) detach(at, slot int, m *command.Message) *command.Message {
+	if slot >= q.messages.chunks[at].stored || m.Size() >= recordBytes/2 {
+		return m
+	}
+	c, own := *m, make([]byte, 0, m.Size()-len(m.Exchange))
+	c.Key, own = keep(own, m.Key)
+	c.Properties, own = keep(own, m.Properties)
+	c.Body, _ = keep(own, m.Body)
+	return &c
+}
+
+// fetch returns a message without loading its part.
+func (q *Queue) fetch(at, slot int) *command.Message {
 	s, c := q.store, q.messages.chunks[at]
 	if m := c.at(slot); m != nil {
 		return m

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"testing"
 
@@ -546,4 +547,32 @@ func TestReadersShareLargeMessages(t *testing.T) {
 	if bodies[1] != bodies[2] {
 		t.Error("each reader has its own copy")
 	}
+}
+
+// TestDeadLetterKeepsNoRecord lets one message of each record expire, and keeps it as its next queue
+// would.
+func TestDeadLetterKeepsNoRecord(t *testing.T) {
+	const records, size = 30, 500
+	s, p, q := newPaged()
+	set := DefaultSettings()
+	set.DeadLetters = true
+	q.SetSettings(set)
+	for i := range records * chunkSize {
+		q.Push(s.NewMessage("", nil, nil, make([]byte, size)), 10+int64(i%chunkSize))
+	}
+	p.snapshot(t, s, q)
+	s.Evict()
+	s.SetNow(10)
+	heap := func() int64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc)
+	}
+	before, b := heap(), meter.Unlimited()
+	q.Act(&b)
+	if grown, dead := heap()-before, s.TakeDead(); len(dead) != records || grown > records*chunkSize*size/4 {
+		t.Errorf("%d dead letters keep %d bytes", len(dead), grown)
+	}
+	runtime.KeepAlive(p)
 }
