@@ -173,7 +173,7 @@ func (q *Queue) Due() (int64, bool) {
 		return 0, true
 	}
 	first, ok := int64(0), false
-	if what, at := q.expiry.First(); what != nil {
+	if what, at := q.expiry.First(q.store.now); what != nil {
 		first, ok = at, true
 	}
 	if at, unused := q.expires(); unused && (!ok || at < first) {

@@ -264,7 +264,7 @@ func (ch *Channel) Group() string { return "" }
 
 // Due returns when a delivery of basic.get is overdue.
 func (ch *Channel) Due() (int64, bool) {
-	g, at := ch.getters.First()
+	g, at := ch.getters.First(ch.store.now)
 	return max(at, ch.NotBefore), g != nil && !ch.Patient
 }
 

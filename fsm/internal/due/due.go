@@ -10,6 +10,7 @@ import "warren/fsm/internal/shrink"
 // A Timed is something that happens at a time.
 type Timed interface {
 	// Due returns when something happens next, in milliseconds since the Unix epoch; false: never.
+	// A time in the future may be too early.
 	Due() (at int64, ok bool)
 }
 
@@ -72,10 +73,20 @@ func (it *Item) Remove() {
 	*it = Item{}
 }
 
-// First returns what is due first, and when; nil if the index is empty.
-func (x *Index) First() (what Timed, at int64) {
-	for len(x.heap) > 0 {
+// lookahead bounds how many future times one call of First corrects. Each saves the caller a
+// needless wake-up.
+const lookahead = 32
+
+// First returns what is due first, and when; nil if the index is empty. If that time is after now,
+// it may be too early, and another item may be due first.
+func (x *Index) First(now int64) (what Timed, at int64) {
+	for ahead := 0; len(x.heap) > 0; {
 		it := x.heap[0]
+		if it.at > now {
+			if ahead++; ahead > lookahead {
+				return it.what, it.at
+			}
+		}
 		at, ok := it.what.Due()
 		switch {
 		case !ok:
@@ -95,7 +106,7 @@ func (x *Index) Next(now int64) Timed {
 	if len(x.heap) == 0 || x.heap[0].at > now {
 		return nil
 	}
-	if what, at := x.First(); what != nil && at <= now {
+	if what, at := x.First(now); what != nil && at <= now {
 		return what
 	}
 	return nil

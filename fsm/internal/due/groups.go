@@ -17,13 +17,14 @@ type Group struct {
 	Index
 	Name string
 
-	item  Item // in Groups.idle
+	now   *int64 // Groups.now
+	item  Item   // in Groups.idle
 	taken bool
 }
 
 // Due implements Timed.
 func (g *Group) Due() (int64, bool) {
-	what, at := g.First()
+	what, at := g.First(*g.now)
 	return at, what != nil
 }
 
@@ -35,6 +36,7 @@ type Groups struct {
 	all   []*Group
 	kept  int   // by the last prune
 	idle  Index // of the groups that are not taken
+	now   int64 // of the present call
 }
 
 // Wake is Index.Wake in the index of the member's group. Ids are unique in a group.
@@ -53,7 +55,7 @@ func (s *Groups) group(name string) *Group {
 	g := s.named[name]
 	if g == nil {
 		s.prune()
-		g = &Group{Name: name}
+		g = &Group{Name: name, now: &s.now}
 		s.named[name], s.all = g, append(s.all, g)
 	}
 	return g
@@ -83,6 +85,7 @@ func (s *Groups) Peek() (at int64, ok bool) { return s.idle.Peek() }
 
 // Next returns something that is due in a group that is not taken, or nil.
 func (s *Groups) Next(now int64) Timed {
+	s.now = now
 	if g := s.idle.Next(now); g != nil {
 		return g.(*Group).Next(now)
 	}
@@ -91,6 +94,7 @@ func (s *Groups) Next(now int64) Timed {
 
 // TakeDue takes all groups in which something is due, and appends them to dst by name.
 func (s *Groups) TakeDue(dst []*Group, now int64) []*Group {
+	s.now = now
 	from := len(dst)
 	for g := s.idle.Next(now); g != nil; g = s.idle.Next(now) {
 		dst = append(dst, g.(*Group).take())
