@@ -6,7 +6,6 @@ import (
 	"warren/fsm/access"
 	"warren/fsm/command"
 	"warren/fsm/internal/due"
-	"warren/fsm/internal/encoding"
 	"warren/fsm/meter"
 	"warren/fsm/queue"
 	"warren/fsm/vhost"
@@ -117,10 +116,7 @@ type Machine struct {
 	settle         command.Settle
 	credit         command.Credit
 
-	// Of the last capture: guesses for the next.
-	metaSize     encoding.DraftSize
-	sectionSizes []encoding.DraftSize
-	holds        int
+	holds int // of the last capture: a guess for the next
 
 	parameterChanges uint64 // see Output.Parameters
 }

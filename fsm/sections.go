@@ -52,16 +52,12 @@ var sections = []section{
 // captureSections encodes the sections that have write, by their index in sections.
 func (m *Machine) captureSections() []*encoding.Writer {
 	all := make([]*encoding.Writer, len(sections))
-	if m.sectionSizes == nil {
-		m.sectionSizes = make([]encoding.DraftSize, len(sections))
-	}
 	for i := range sections {
 		if sections[i].write == nil {
 			continue
 		}
-		all[i] = encoding.NewDraft(m.sectionSizes[i])
+		all[i] = encoding.NewDraft()
 		sections[i].write(m, all[i])
-		m.sectionSizes[i] = all[i].DraftSize()
 	}
 	return all
 }

@@ -53,13 +53,13 @@ func (m *Machine) Capture() *Snapshot {
 
 func (m *Machine) capture() *Snapshot {
 	s := &Snapshot{index: m.shared.Index, records: m.records}
-	s.meta, s.lines = encoding.NewDraft(m.metaSize), encoding.NewBuffer(0)
+	s.meta, s.lines = encoding.NewDraft(), encoding.NewDraft()
 	s.holds, s.idle = make([]queue.Ledger, 0, m.holds+m.holds/8), []int{0}
 	m.writeMachine(s.meta)
 	s.vhosts = vhost.Capture(s.meta, m.sortedVHosts())
 	m.writeChannels(s.meta, s)
 	s.lines.Uint(0)
-	m.metaSize, m.holds = s.meta.DraftSize(), len(s.holds)
+	m.holds = len(s.holds)
 	s.sections, s.lanes = m.captureSections(), m.turns.captureLanes()
 	return s
 }

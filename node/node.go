@@ -287,6 +287,7 @@ func (n *Node) openMachine() {
 		Applied:  n.applied,
 		Restored: n.restored,
 		Failed:   n.end,
+		Expedite: alarm.WithoutAssists,
 		Note:     n.note, Suspected: n.logSuspect, SkipTrial: n.skipTrial(),
 	})
 	n.replica.View(func(m *fsm.Machine) {

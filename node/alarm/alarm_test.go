@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"runtime/debug"
+	"runtime/metrics"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -309,5 +310,19 @@ func TestGuideCollector(t *testing.T) {
 	GuideCollector(0)()
 	if got := debug.SetMemoryLimit(-1); got != math.MaxInt64 {
 		t.Errorf("limit %d", got)
+	}
+}
+
+func TestWithoutAssists(t *testing.T) {
+	const limit, percent = 1 << 30, 150
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(limit))
+	defer debug.SetGCPercent(debug.SetGCPercent(percent))
+	goal := []metrics.Sample{{Name: "/gc/heap/goal:bytes"}}
+	WithoutAssists(func() { metrics.Read(goal) })
+	if got := goal[0].Value.Uint64(); got <= limit {
+		t.Errorf("the heap's goal was %d bytes", got)
+	}
+	if debug.SetMemoryLimit(-1) != limit || debug.SetGCPercent(percent) != percent {
+		t.Error("the collector's settings were not restored")
 	}
 }

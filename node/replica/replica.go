@@ -65,6 +65,8 @@ type Config struct {
 	// SkipTrial reports whether memory is too short to load a snapshot of this size on trial. May be
 	// nil.
 	SkipTrial func(size int64, received bool) bool
+	// Expedite runs the capture of a large state, for which all clients wait. May be nil.
+	Expedite func(capture func())
 	// Note records at which entry the process dies. May be nil.
 	Note *CrashNote
 	// Suspected is called before an entry at which an earlier process died is applied, with a
@@ -158,7 +160,7 @@ type Hashes struct {
 func (r *Replica) Hashes() (Hashes, error) {
 	r.mu.Lock()
 	h := Hashes{Index: r.m.Index(), History: r.m.Hash()}
-	s := r.m.Capture()
+	s := r.capture()
 	r.mu.Unlock()
 	defer s.Release()
 	var err error
@@ -245,7 +247,19 @@ func (r *Replica) Snapshot() (raft.FSMSnapshot, error) {
 	r.captured++
 	bytes := r.BytesSinceSnapshot()
 	r.taken.Add(bytes)
-	return &snapshot{r: r, s: r.m.Capture(), bytes: bytes}, nil
+	return &snapshot{r: r, s: r.capture(), bytes: bytes}, nil
+}
+
+// largeState is the counted memory from which Config.Expedite is worth its cost, in bytes.
+const largeState = 16 << 20
+
+// capture captures the machine. The caller holds r.mu.
+func (r *Replica) capture() (s *fsm.Snapshot) {
+	if r.cfg.Expedite == nil || r.m.CountedMemory() < largeState {
+		return r.m.Capture()
+	}
+	r.cfg.Expedite(func() { s = r.m.Capture() })
+	return s
 }
 
 // Restore replaces the state with a snapshot. It is quick, because messages stay on disk.

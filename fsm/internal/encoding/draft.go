@@ -20,20 +20,22 @@ type reference struct {
 // longString is the length from which a draft refers to a string instead of copying it.
 const longString = 256
 
-// NewDraft returns a Writer for a state that must be captured quickly. It encodes what may change,
-// and only refers to parts and long strings. Copy completes it. The previous draft for the same
-// purpose had the size guess.
-func NewDraft(guess DraftSize) *Writer {
-	w := NewBuffer(guess.bytes + guess.bytes/8)
-	w.draft, w.later = true, make([]reference, 0, guess.parts+guess.parts/8)
-	return w
+// A block is a full buffer of a draft, with the references into it.
+type block struct {
+	buf   []byte
+	later []reference
 }
 
-// A DraftSize is what a draft holds. The zero value is that of an empty one.
-type DraftSize struct{ bytes, parts int }
+// NewDraft returns a Writer for a state that must be captured quickly. It encodes what may change,
+// and only refers to parts and long strings. Copy completes it. It grows by blocks, so it never
+// copies or allocates much at once.
+func NewDraft() *Writer { return &Writer{limit: bufferSize, draft: true} }
 
-// DraftSize returns the size of a draft.
-func (w *Writer) DraftSize() DraftSize { return DraftSize{len(w.buf), len(w.later)} }
+// nextBlock is flush for a draft.
+func (w *Writer) nextBlock() {
+	w.full = append(w.full, w.block)
+	w.block = block{make([]byte, 0, bufferSize), make([]reference, 0, len(w.later)+len(w.later)/8)}
+}
 
 // Later writes a part. A draft postpones that until Copy.
 func (w *Writer) Later(p Part) {
@@ -55,18 +57,25 @@ func (w *Writer) Constant(b []byte) {
 
 // Copy writes a draft with its parts.
 func (w *Writer) Copy(draft *Writer) {
+	for _, b := range draft.full {
+		w.copyBlock(b)
+	}
+	w.copyBlock(draft.block)
+}
+
+func (w *Writer) copyBlock(b block) {
 	from := 0
-	for _, ref := range draft.later {
-		w.Raw(draft.buf[from:ref.at])
+	for _, ref := range b.later {
+		w.Raw(b.buf[from:ref.at])
 		ref.part.Encode(w)
 		from = ref.at
 	}
-	w.Raw(draft.buf[from:])
+	w.Raw(b.buf[from:])
 }
 
 // Length returns how many bytes Copy writes for a draft.
 func Length(draft *Writer) uint64 {
-	if len(draft.later) == 0 {
+	if len(draft.later)+len(draft.full) == 0 {
 		return uint64(len(draft.buf))
 	}
 	counter := NewWriter(io.Discard)

@@ -26,8 +26,8 @@ const bufferSize = 64 << 10
 // A Writer buffers, counts and sums what is written. The first error of the
 // underlying writer sticks, and Close returns it.
 type Writer struct {
+	block
 	w       io.Writer
-	buf     []byte
 	scratch []byte
 	sum     uint64
 	written int64
@@ -35,17 +35,17 @@ type Writer struct {
 	limit   int // of buf
 
 	draft bool // see NewDraft
-	later []reference
+	full  []block
 }
 
 // NewWriter returns a Writer on top of w.
 func NewWriter(w io.Writer) *Writer {
-	return &Writer{w: w, buf: make([]byte, 0, bufferSize), limit: bufferSize}
+	return &Writer{w: w, block: block{buf: make([]byte, 0, bufferSize)}, limit: bufferSize}
 }
 
 // NewBuffer returns a Writer that keeps what is written: see Buffered. size is a guess.
 func NewBuffer(size int) *Writer {
-	return &Writer{buf: make([]byte, 0, size), limit: math.MaxInt}
+	return &Writer{block: block{buf: make([]byte, 0, size)}, limit: math.MaxInt}
 }
 
 // Buffered returns what was written to a Writer of NewBuffer.
@@ -67,7 +67,7 @@ func (w *Writer) Uint(v uint64) {
 
 // Byte writes one byte.
 func (w *Writer) Byte(b byte) {
-	if len(w.buf) == w.limit {
+	if len(w.buf) >= w.limit {
 		w.flush()
 	}
 	w.buf = append(w.buf, b)
@@ -115,7 +115,7 @@ func (w *Writer) Raw(b []byte) {
 	if len(w.buf)+len(b) > w.limit {
 		w.flush()
 	}
-	if len(b) >= w.limit {
+	if len(b) >= w.limit && !w.draft {
 		w.emit(b)
 		return
 	}
@@ -129,6 +129,10 @@ func (w *Writer) Flush() error {
 }
 
 func (w *Writer) flush() {
+	if w.draft {
+		w.nextBlock()
+		return
+	}
 	w.emit(w.buf)
 	w.buf = w.buf[:0]
 }

@@ -119,3 +119,22 @@ func TestWriteErrors(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestDraftOfManyBlocks wants the same bytes from a draft as from a plain writer.
+func TestDraftOfManyBlocks(t *testing.T) {
+	draft, want, got := NewDraft(), NewBuffer(0), NewBuffer(0)
+	for _, w := range []*Writer{draft, want} {
+		for i := range uint64(100_000) {
+			w.Uint(i)
+			w.Later(Func(func(w *Writer) { w.Uint(i * i) }))
+			if i%30_000 == 0 {
+				w.Raw(bytes.Repeat([]byte{1}, 2*bufferSize))
+			}
+			w.Byte(2)
+		}
+	}
+	got.Copy(draft)
+	if !bytes.Equal(got.Buffered(), want.Buffered()) || Length(draft) != uint64(len(want.Buffered())) {
+		t.Errorf("%d bytes, want %d", len(got.Buffered()), len(want.Buffered()))
+	}
+}
