@@ -250,3 +250,17 @@ func FuzzParseEnvelope(f *testing.F) {
 		}
 	})
 }
+
+func TestVHostsShareTheOutbox(t *testing.T) {
+	l, to := &link{waiting: make(map[string]*backlog)}, uuid.New()
+	flood, other := sink(nil).reply(to, string(make([]byte, 64<<10))), sink(nil).reply(to, "")
+	other.VHost, other.Body = "other", flood.Body
+	for l.add(envelope{Direct: flood}) {
+	}
+	if !l.add(envelope{Direct: other}) {
+		t.Fatal("no room for another vhost")
+	}
+	if !slices.Contains(l.take(outboxBatch), envelope{Direct: other}) {
+		t.Error("the other vhost waits behind the flood")
+	}
+}

@@ -2,6 +2,8 @@ package direct
 
 import (
 	"context"
+	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,13 +18,14 @@ const (
 	outboxBatch = 1 << 20
 	// outboxMax is the size of the largest envelope, which has to go in one call.
 	outboxMax = members.MaxCall - 4096
-	// outboxBytes is how many bytes of envelopes may wait for one node.
-	outboxBytes = 64 << 20
+	// outboxBytes is how many bytes of envelopes may wait for one node. A vhost may use
+	// shareFactor times as much as remains free.
+	outboxBytes, shareFactor = 64 << 20, 8
 )
 
 // An outbox sends envelopes to other nodes, with one call at a time to each node. Envelopes that
-// come during a call go together in the next one. So a single envelope never waits, and order is
-// kept.
+// come during a call go together in the next one. So a single envelope never waits. Vhosts take
+// turns, and each keeps its order.
 type outbox struct {
 	cfg    Config
 	ctx    context.Context
@@ -37,10 +40,57 @@ type outbox struct {
 // A link holds the envelopes for one node.
 type link struct {
 	node    uuid.UUID
-	waiting []envelope
+	waiting map[string]*backlog // by vhost
+	turns   []*backlog          // the same, next first
 	bytes   int
 	running bool      // a goroutine sends
 	failed  time.Time // when the last call failed; zero: it did not
+}
+
+// A backlog holds the envelopes of one vhost for one node. It is never empty.
+type backlog struct {
+	envelopes []envelope
+	bytes     int
+}
+
+// add appends an envelope, and reports whether it fits the share of its vhost.
+func (l *link) add(e envelope) bool {
+	b := l.waiting[e.VHost]
+	if b == nil {
+		b = new(backlog)
+	}
+	if l.bytes > 0 && b.bytes+e.Size() > shareFactor*(outboxBytes-l.bytes-e.Size()) {
+		return false
+	}
+	if len(b.envelopes) == 0 {
+		l.waiting[e.VHost], l.turns = b, append(l.turns, b)
+	}
+	b.envelopes = append(b.envelopes, e)
+	b.bytes += e.Size()
+	l.bytes += e.Size()
+	return true
+}
+
+// take removes up to limit bytes of envelopes, or a single larger one. It takes one of each vhost in
+// turn.
+func (l *link) take(limit int) (batch []envelope) {
+	for len(l.turns) > 0 {
+		b := l.turns[0]
+		e := b.envelopes[0]
+		if limit -= e.Size(); limit < 0 && len(batch) > 0 {
+			break
+		}
+		batch = append(batch, e)
+		b.envelopes[0], b.envelopes = envelope{}, b.envelopes[1:]
+		b.bytes -= e.Size()
+		l.bytes -= e.Size()
+		if l.turns = slices.Delete(l.turns, 0, 1); len(b.envelopes) > 0 {
+			l.turns = append(l.turns, b)
+		} else {
+			delete(l.waiting, e.VHost)
+		}
+	}
+	return batch
 }
 
 func newOutbox(cfg Config) *outbox {
@@ -73,14 +123,12 @@ func (o *outbox) send(to uuid.UUID, e envelope) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if l = o.links[to]; l == nil {
-		l = &link{node: to}
+		l = &link{node: to, waiting: make(map[string]*backlog)}
 		o.links[to] = l
 	}
-	if o.closed || l.bytes > 0 && l.bytes+e.Size() > outboxBytes || !e.IsReply() && time.Since(l.failed) < o.cfg.Rest {
+	if o.closed || !e.IsReply() && time.Since(l.failed) < o.cfg.Rest || !l.add(e) {
 		return false
 	}
-	l.waiting = append(l.waiting, e)
-	l.bytes += e.Size()
 	if !l.running {
 		l.running = true
 		o.work.Add(1)
@@ -113,18 +161,8 @@ func (o *outbox) run(l *link) {
 func (o *outbox) next(l *link) []envelope {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	n, size := 0, 0
-	for n < len(l.waiting) && (n == 0 || size+l.waiting[n].Size() <= outboxBatch) {
-		size += l.waiting[n].Size()
-		n++
-	}
-	if n == 0 {
-		l.running, l.waiting = false, nil
-		return nil
-	}
-	batch := l.waiting[:n:n]
-	l.waiting = l.waiting[n:]
-	l.bytes -= size
+	batch := l.take(outboxBatch)
+	l.running = batch != nil
 	return batch
 }
 
@@ -138,7 +176,7 @@ func (o *outbox) finish(l *link, count int, err error) {
 	var unsent []envelope
 	if err != nil {
 		l.failed = time.Now()
-		unsent, l.waiting, l.bytes = l.waiting, nil, 0
+		unsent = l.take(math.MaxInt)
 		if gone {
 			delete(o.links, l.node)
 		}

@@ -53,7 +53,7 @@ type Directs interface {
 	// Consumer returns the address of the consumer to which a message for the queue may go
 	// directly, as far as this node knows; false if the message must be queued.
 	Consumer(vhost, queue string) (Address, bool)
-	// Send does not block. Messages to one node arrive in the order of the calls.
+	// Send does not block. Messages of a vhost to one node arrive in the order of the calls.
 	Send(*Direct) Outcome
 }
 
