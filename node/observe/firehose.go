@@ -2,6 +2,7 @@ package observe
 
 import (
 	"sync/atomic"
+	"time"
 
 	"warren/fsm"
 	"warren/fsm/command"
@@ -16,6 +17,8 @@ const traceExchange = "amq.rabbitmq.trace"
 const (
 	// maxHops bounds the hops that are examined for the queues of a message.
 	maxHops = 1000
+	// longView is how long finding the queues of a message may take without a pause afterwards.
+	longView = 2 * time.Millisecond
 	// maxList bounds the properties, the keys and the queues in the header of a copy, in bytes each.
 	// A client refuses a header that does not fit in a frame.
 	maxList = 40 << 10
@@ -42,7 +45,9 @@ func (m *Emitter) Trace(vhosts []string) {
 func (m *Emitter) copyOf(view func(func(*fsm.Machine)), t *session.Tapped) []command.Command {
 	listened := false
 	var queues []string
+	var took time.Duration
 	view(func(machine *fsm.Machine) {
+		defer func(began time.Time) { took = time.Since(began) }(time.Now())
 		if listened = machine.Listened(t.VHost, traceExchange); listened && !t.Delivered {
 			way, refused := machine.Explain(t.VHost, &exchanges.Message{
 				Exchange: []byte(t.Exchange), Key: []byte(t.Key), Also: command.FurtherKeys(t.Properties), Properties: t.Properties,
@@ -52,6 +57,9 @@ func (m *Emitter) copyOf(view func(func(*fsm.Machine)), t *session.Tapped) []com
 			}
 		}
 	})
+	if took > longView {
+		time.Sleep(took) // the machine has waited, so it gets as long to catch up
+	}
 	if !listened {
 		return nil
 	}

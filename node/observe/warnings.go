@@ -13,13 +13,16 @@ const (
 	// is logged every warningEvery.
 	warningBurst = 100
 	warningEvery = time.Second
+	// The same for information, so that it stays complete when all clients of a node reconnect.
+	infoBurst = 20_000
+	infoEvery = 10 * time.Millisecond
 	// maxValue is how many bytes of a value are logged, because clients choose the length of names.
 	maxValue = 2 << 10
 )
 
-// LimitWarnings returns a logger that limits the rate and size of warnings, so that clients cannot
-// flood the log. The next warning that passes counts the suppressed ones. Messages must be
-// constants.
+// LimitWarnings returns a logger that limits the rate and size of warnings and information, so
+// that clients cannot flood the log. The next line that passes counts the suppressed ones. Messages
+// must be constants.
 func LimitWarnings(log *slog.Logger) *slog.Logger {
 	return slog.New(warningHandler{log.Handler(), &warningRates{of: make(map[string]*warningRate)}})
 }
@@ -35,12 +38,12 @@ type warningRates struct {
 }
 
 type warningRate struct {
-	busyUntil  time.Time // each logged warning adds warningEvery
+	busyUntil  time.Time // each logged warning moves it ahead
 	suppressed int
 }
 
 // allow reports whether a warning is logged, and how many were suppressed before it.
-func (w *warningRates) allow(message string) (suppressed int, ok bool) {
+func (w *warningRates) allow(message string, burst int, every time.Duration) (suppressed int, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	r, now := w.of[message], time.Now()
@@ -51,20 +54,26 @@ func (w *warningRates) allow(message string) (suppressed int, ok bool) {
 	if r.busyUntil.Before(now) {
 		r.busyUntil = now
 	}
-	if r.busyUntil.Sub(now) > (warningBurst-1)*warningEvery {
+	if r.busyUntil.Sub(now) > time.Duration(burst-1)*every {
 		r.suppressed++
 		return 0, false
 	}
-	r.busyUntil = r.busyUntil.Add(warningEvery)
+	r.busyUntil = r.busyUntil.Add(every)
 	suppressed, r.suppressed = r.suppressed, 0
 	return suppressed, true
 }
 
 func (h warningHandler) Handle(ctx context.Context, r slog.Record) error {
-	if r.Level != slog.LevelWarn {
+	var suppressed int
+	var ok bool
+	switch r.Level {
+	case slog.LevelWarn:
+		suppressed, ok = h.rates.allow(r.Message, warningBurst, warningEvery)
+	case slog.LevelInfo:
+		suppressed, ok = h.rates.allow(r.Message, infoBurst, infoEvery)
+	default:
 		return h.Handler.Handle(ctx, r)
 	}
-	suppressed, ok := h.rates.allow(r.Message)
 	if !ok {
 		return nil
 	}

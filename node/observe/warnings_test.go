@@ -30,3 +30,16 @@ func TestLimitWarnings(t *testing.T) {
 		}
 	})
 }
+
+func TestInformationIsLimited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		log := LimitWarnings(slog.New(slog.NewTextHandler(&out, nil)))
+		for range 2 * infoBurst {
+			log.Info("closed")
+		}
+		if n := strings.Count(out.String(), "\n"); n != infoBurst {
+			t.Errorf("%d lines", n)
+		}
+	})
+}

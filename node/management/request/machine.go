@@ -13,6 +13,19 @@ import (
 // View calls f with the state machine under its lock. f must be quick: see Walk.
 func (c *Call) View(f func(m *fsm.Machine)) { c.router.node.View(f) }
 
+// LongView is View for work that cannot be divided. The machine waits for all views in progress, so
+// only one long view runs at a time, and the machine then gets as long to catch up.
+func (c *Call) LongView(f func(m *fsm.Machine)) error {
+	if err := c.router.longViews.acquire(c.R.Context(), c.held.client, 1, false); err != nil {
+		return err
+	}
+	defer c.router.longViews.release(c.held.client, 1)
+	began := time.Now()
+	c.View(f)
+	time.Sleep(time.Since(began))
+	return nil
+}
+
 // A Viewer calls f with the state machine under its lock.
 type Viewer func(f func(m *fsm.Machine))
 

@@ -44,11 +44,13 @@ type Router struct {
 	routes []Route
 
 	users, anonymous limits
+	longViews        *limiter // see LongView
 }
 
 // NewRouter returns a router without routes.
 func NewRouter(node Node, access Access, log *slog.Logger) *Router {
-	return &Router{node: node, access: access, log: log, users: userLimits(), anonymous: anonymousLimits()}
+	return &Router{node: node, access: access, log: log, users: userLimits(), anonymous: anonymousLimits(),
+		longViews: newLimiter("concurrent searches for routes", 1, 1)}
 }
 
 // A Call is one request.

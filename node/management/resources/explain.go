@@ -51,7 +51,10 @@ func (c *call) explain() error {
 	}
 	var way topology.Way
 	var refusal *command.Error
-	c.View(func(machine *fsm.Machine) { way, refusal = machine.Explain(c.Params["vhost"], &m, explainHops) })
+	err = c.LongView(func(machine *fsm.Machine) { way, refusal = machine.Explain(c.Params["vhost"], &m, explainHops) })
+	if err != nil {
+		return err
+	}
 	if refusal != nil {
 		return request.Refused(refusal)
 	}
