@@ -49,23 +49,21 @@ func (n *Node) heaviestVHost(held func(*session.Session) int64) (holders []holde
 }
 
 // evictOldest closes a connection because all connections together hold too much unfinished data.
-// It picks the one with the oldest data in the vhost that holds the most. Each frame that adds data
-// calls evictOldest, until the connection has closed.
+// It picks the one with the oldest data in the vhost that holds the most, and a small one only if
+// that vhost has no other. Each frame that adds data calls it, until the connection has closed.
 func (n *Node) evictOldest() {
 	if !n.evicting.TryLock() {
 		return
 	}
 	defer n.evicting.Unlock()
 	holders, _ := n.heaviestVHost(func(s *session.Session) int64 {
-		if bytes, _, ok := s.Held(); ok {
-			return bytes
-		}
-		return 0
+		bytes, _, _ := s.Held()
+		return bytes
 	})
 	var victim *session.Session
 	var oldest time.Time
 	for _, h := range holders {
-		if _, since, ok := h.Held(); ok && (victim == nil || since.Before(oldest)) {
+		if _, since, ok := h.Held(); victim == nil || ok && since.Before(oldest) {
 			victim, oldest = h.Session, since
 		}
 	}

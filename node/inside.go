@@ -76,4 +76,5 @@ func (trust) User() uint64                       { return 1 }
 func (trust) Enter() bool                        { return true }
 func (trust) Allows(*rights.Need) bool           { return true }
 func (trust) Impersonates() bool                 { return true }
+func (trust) Memory() int64                      { return 0 }
 func (trust) Restricted(string) bool             { return false }

@@ -41,6 +41,7 @@ type channel struct {
 	leastPrefetch uint32         // of all consumers so far that had one; 0: none
 	deliveryTag   uint64         // the last one
 	unacked       unackedList
+	listBytes     int // memory of its lists of deliveries; see countLists
 	gathered      gathered
 	settling      int // settles without a result that were proposed when the channel held nothing else
 
@@ -105,6 +106,17 @@ func (ch *channel) touch() {
 		ch.dirty = true
 		ch.c.dirty = append(ch.c.dirty, ch)
 	}
+}
+
+// countLists updates the memory of the channel's lists of deliveries. The machine does not limit
+// those of streams, or those that it has requeued as overdue.
+func (ch *channel) countLists() {
+	entries := cap(ch.unacked.items)
+	if ch.tx != nil {
+		entries += cap(ch.tx.settled)
+	}
+	ch.c.listBytes += entries*unackedSize - ch.listBytes
+	ch.listBytes = entries * unackedSize
 }
 
 // tell proposes a command whose result does not matter.
@@ -173,7 +185,7 @@ func (ch *channel) release() {
 func (c *connection) channelFrame(f protocol.Frame, replayed bool) bool {
 	ch := c.channels[f.Channel]
 	switch {
-	case ch == nil && c.closed[f.Channel] && !isMethod(f, protocol.IDChannelOpen):
+	case ch == nil && c.closed.Bit(int(f.Channel)) == 1 && !isMethod(f, protocol.IDChannelOpen):
 		// Another thread of the client may have sent the frame before the client read that the
 		// channel is closed. So it is ignored, except for a close, which has an answer.
 		if isMethod(f, protocol.IDChannelClose) {
@@ -225,7 +237,6 @@ func (c *connection) openChannel(f protocol.Frame) {
 	}
 	ch := &channel{Channel: s, c: c, open: true, consumers: make(map[string]*consumer)}
 	c.channels[f.Channel] = ch
-	delete(c.closed, f.Channel)
 	if c.counted {
 		ch.setKnown()
 		ch.simpleCall(m.ID(), &command.ChannelOpen{Channel: ch.ID()}, false, &protocol.ChannelOpenOk{})
@@ -268,6 +279,8 @@ func (ch *channel) methodFrame(payload []byte) error {
 	if err != nil {
 		return err
 	}
+	ch.c.flow.Spend(len(payload))
+	ch.touch()         // the method may change the lists of deliveries
 	ch.flushConfirms() // answers leave in the order of the requests
 	return ch.method(m)
 }
@@ -372,6 +385,7 @@ func (ch *channel) drop() {
 	}
 	ch.consumers = nil
 	ch.unacked.clear()
+	ch.countLists()
 }
 
 func (ch *channel) closeInMachine() {
@@ -410,6 +424,6 @@ func (ch *channel) finish() {
 	}
 	ch.End()
 	delete(ch.c.channels, ch.Number)
-	ch.c.closed[ch.Number] = true
+	ch.c.closed.SetBit(&ch.c.closed, int(ch.Number), 1)
 	ch.release()
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"maps"
+	"math/big"
 	"net"
 	"os"
 	"slices"
@@ -57,7 +58,7 @@ type connection struct {
 	// Agreed in the handshake, constant afterwards.
 	user, vhost, mechanism string
 	vhostBytes             []byte
-	properties             wire.Table
+	properties             []byte // encoded, because a decoded table can be 16 times as large
 	can                    capabilities
 	frameMax, channelMax   int
 	heartbeat              time.Duration
@@ -80,8 +81,8 @@ type connection struct {
 	exclusive map[string]struct{} // names of queues
 
 	channels map[uint16]*channel
-	closed   map[uint16]bool // channels that were open
-	dirty    []*channel      // have acks or confirms gathered, or an incomplete message
+	closed   big.Int    // has a bit for each channel that was open
+	dirty    []*channel // have acks or confirms gathered, new deliveries, or an incomplete message
 
 	streams    []*consumer // those of streams
 	nextStream int         // index of the one that was served last
@@ -89,6 +90,7 @@ type connection struct {
 	countAt    time.Time   // see countStreams; zero: there is nothing to count
 
 	buffered  int    // bytes of incomplete messages and open transactions
+	listBytes int    // sum over its channels
 	publisher bool   // has published
 	blocked   string // why publishing is blocked; empty: it is not
 	alarm     string // why the node blocks all publishers
@@ -102,13 +104,14 @@ type connection struct {
 	credit     command.Credit
 	publishing protocol.PublishView
 	acking     protocol.AckView
+	spareBody  []byte // for a body in several frames
 	withOffset []byte // properties of a message of a stream
 }
 
 func newConnection(s *session.Session, cfg Settings) *connection {
 	return &connection{
 		s: s, cfg: cfg, log: s.Logger, in: newInput(s.Socket), out: newOutput(s.Socket), flow: s.NewFlow(cfg.MaxInFlight),
-		exclusive: make(map[string]struct{}), channels: make(map[uint16]*channel), closed: make(map[uint16]bool),
+		exclusive: make(map[string]struct{}), channels: make(map[uint16]*channel),
 	}
 }
 
@@ -154,8 +157,13 @@ func (c *connection) serve(ctx context.Context) error {
 	return c.err
 }
 
+func (c *connection) clientProperties() wire.Table {
+	t, _, _ := wire.ParseTable(c.properties) // start has encoded it
+	return t
+}
+
 func (c *connection) providedName() string {
-	v, _ := c.properties.Get("connection_name")
+	v, _ := c.clientProperties().Get("connection_name")
 	name, _ := v.(string)
 	return name
 }

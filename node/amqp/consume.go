@@ -7,6 +7,7 @@ import (
 	"warren/fsm/command"
 	"warren/node/session"
 	"warren/protocol"
+	"warren/protocol/wire"
 )
 
 // A consumer takes messages of a queue. For direct replies see replyConsumer.
@@ -99,12 +100,20 @@ func (ch *channel) consume(m *protocol.BasicConsume) error {
 		NoAck: m.NoAck, Exclusive: m.Exclusive, Prefetch: prefetch, Args: m.Arguments,
 		Limit: k.window.Limit, ByteLimit: k.window.ByteLimit,
 	}
+	// The callback keeps the arguments encoded: decoded, they can be 16 times their counted size.
+	args := wire.AppendTable(nil, m.Arguments)
+	m.Arguments = nil
 	ch.setKnown()
 	ch.call(m.ID(), cmd, func(*command.Result) {
 		if !ch.mayConsume(queue) { // revoked while the command was in the log
 			return
 		}
+		if refusal := ch.c.s.MayConsume(); refusal != nil { // other channels were faster
+			ch.fail(refused(m.ID(), refusal))
+			return
+		}
 		if ch.c.cfg.Streams.Exists(ch.c.vhost, queue) {
+			m.Arguments, _, _ = wire.ParseTable(args)
 			if err := ch.openStream(k, m); err != nil {
 				ch.fail(err)
 				return

@@ -16,7 +16,7 @@ const (
 	contentPostponed // complete, and waits for the outcomes of earlier messages
 )
 
-// keepBody is the largest buffer of a body that a channel keeps for the next one.
+// keepBody is the largest buffer of a body that a connection keeps for the next one.
 const keepBody = 64 << 10
 
 // A content is the message that a channel is receiving: basic.publish, header and bodies. Its
@@ -30,6 +30,7 @@ type content struct {
 	size          int    // of the whole body
 	body          []byte // so far; only of bodies in more than one frame
 	owned         bool   // exchange, key and properties are copies
+	copied        int    // bytes of these copies, which the connection holds
 }
 
 // expectsMethod checks that a method frame may come. The texts are those of
@@ -50,13 +51,17 @@ func expectedMethod() error {
 	return protocol.Errorf(protocol.UnexpectedFrame, 0, "expected method frame, got non method frame instead")
 }
 
-// own copies what aliases the reader's buffer, which is about to change.
-func (t *content) own() {
+// own copies what aliases the reader's buffer, which is about to change. It returns false if the
+// connection then holds too much, and is closed.
+func (t *content) own(c *connection) bool {
 	if t.state == contentNone || t.owned {
-		return
+		return true
 	}
 	t.exchange, t.key, t.properties = bytes.Clone(t.exchange), bytes.Clone(t.key), bytes.Clone(t.properties)
 	t.owned = t.state != contentHeader // otherwise the properties are still to come
+	before := t.copied
+	t.copied = len(t.exchange) + len(t.key) + len(t.properties)
+	return c.hold(t.copied - before)
 }
 
 // drop forgets an incomplete or postponed message.
@@ -64,7 +69,15 @@ func (t *content) drop(c *connection) {
 	if t.state == contentPostponed {
 		c.in.postponed -= t.size
 	}
-	c.hold(-len(t.body))
+	t.release(c)
+}
+
+// release forgets the message, and keeps a small buffer for the connection's next one.
+func (t *content) release(c *connection) {
+	c.hold(-len(t.body) - t.copied)
+	if cap(t.body) > cap(c.spareBody) && cap(t.body) <= keepBody {
+		c.spareBody = t.body[:0]
+	}
 	*t = content{}
 }
 
@@ -81,8 +94,7 @@ func (ch *channel) publishMethod(payload []byte) error {
 		return refused(protocol.IDBasicPublish, err)
 	}
 	ch.c.publisher = true
-	body := ch.content.body
-	ch.content = content{state: contentHeader, exchange: v.Exchange, key: v.RoutingKey, mandatory: v.Mandatory, body: body}
+	ch.content = content{state: contentHeader, exchange: v.Exchange, key: v.RoutingKey, mandatory: v.Mandatory}
 	ch.touch()
 	return nil
 }
@@ -165,6 +177,9 @@ func (ch *channel) bodyFrame(payload []byte) error {
 	default:
 		if !ch.c.hold(len(payload)) {
 			return nil
+		}
+		if t.body == nil {
+			t.body, ch.c.spareBody = ch.c.spareBody, nil
 		}
 		if have > cap(t.body) {
 			// Never more than twice what has arrived, whatever the header promised.

@@ -74,6 +74,7 @@ func (ch *channel) nextTag(ordinal uint64) uint64 {
 	ch.deliveryTag++
 	if ordinal > 0 {
 		ch.unacked.push(ch.deliveryTag, ordinal)
+		ch.touch()
 	}
 	return ch.deliveryTag
 }

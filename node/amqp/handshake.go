@@ -131,7 +131,7 @@ func (c *connection) start(context.Context) error {
 	if !is {
 		return unexpectedIn("starting", m)
 	}
-	c.properties, c.mechanism = ok.ClientProperties, ok.Mechanism
+	c.properties, c.mechanism = wire.AppendTable(nil, ok.ClientProperties), ok.Mechanism
 	c.can = clientCapabilities(ok.ClientProperties)
 	return c.login(ok.Mechanism, ok.Response)
 }

@@ -42,6 +42,7 @@ func TestKeptBytesOfTheNodeAreBounded(t *testing.T) {
 		limits.SetBytes(most)
 		with := func(c *config) { c.Limits = limits }
 		begin := func(p *peer, ch uint16, bytes int) {
+			bytes -= 3 // of key and properties
 			p.w.Method(ch, &protocol.BasicPublish{RoutingKey: "q"})
 			p.w.Append(func(b []byte) []byte {
 				b = protocol.AppendHeader(b, ch, 60, uint64(bytes)+1, []byte{0, 0})

@@ -18,7 +18,7 @@ func (c *connection) info() status.Connection {
 	i.State, i.AuthMechanism = c.stateName(), c.mechanism
 	i.Channels, i.ChannelMax, i.FrameMax = len(c.channels), c.channelMax, c.frameMax
 	i.Timeout = int(c.heartbeat / time.Second)
-	i.ClientProperties = jsonTable(c.properties)
+	i.ClientProperties = jsonTable(c.clientProperties())
 	i.SendPending = c.out.Buffered()
 	for _, n := range slices.Sorted(maps.Keys(c.channels)) {
 		i.ChannelInfos = append(i.ChannelInfos, c.channels[n].info(&i))

@@ -56,6 +56,8 @@ func (g *grants) Enter() bool                                { return g.enter }
 
 func (g *grants) Impersonates() bool { return g.impersonates }
 
+func (g *grants) Memory() int64 { return 0 }
+
 func (g *grants) Restricted(exchange string) bool { return g.topics[exchange] }
 
 func (g *grants) Allows(n *access.Need) bool {

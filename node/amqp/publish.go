@@ -63,12 +63,7 @@ func (ch *channel) publish(body []byte) {
 		}
 	}
 	ch.startTimer()
-	ch.c.hold(-len(t.body))
-	kept := t.body[:0]
-	if cap(kept) > keepBody {
-		kept = nil
-	}
-	ch.content = content{body: kept}
+	t.release(ch.c)
 }
 
 // destinations returns the routing keys of the message that name channels waiting for direct
@@ -114,7 +109,7 @@ func (ch *channel) postpone(body []byte) {
 		if !ch.c.hold(len(body)) {
 			return
 		}
-		t.body = append(t.body, body...)
+		t.body, ch.c.spareBody = append(ch.c.spareBody, body...), nil
 	}
 	t.state = contentPostponed
 	ch.c.in.postponed += t.size

@@ -38,6 +38,7 @@ func (ch *channel) settleMethod(payload []byte) error {
 		return nil
 	}
 	ch.c.s.Socket.Reads()
+	ch.touch()
 	if disposition == command.Ack {
 		ch.countAcks(taken)
 	}
@@ -74,7 +75,6 @@ func (ch *channel) gather(from, to uint64, disposition command.Disposition) {
 		return
 	}
 	*g = gathered{from: from, to: to, disposition: disposition, any: true}
-	ch.touch()
 }
 
 // flushSettles proposes what was gathered, before any other command of the channel. Settles of an

@@ -63,16 +63,16 @@ func (ch *channel) declareQueue(m *protocol.QueueDeclare) {
 	if name == "" && !m.Passive {
 		cmd.Name, cmd.Generated = generatedName("amq.gen-"), true
 	}
-	if m.Exclusive && !m.Passive {
-		c.known = true
-	}
+	// The callback keeps neither m nor cmd: decoded arguments can be 16 times their counted size.
+	name, owned, noWait := cmd.Name, m.Exclusive && !m.Passive, m.NoWait
+	c.known = c.known || owned
 	ch.call(m.ID(), cmd, func(r *command.Result) {
-		if m.Exclusive && !m.Passive {
-			c.exclusive[cmd.Name] = struct{}{}
+		if owned {
+			c.exclusive[name] = struct{}{}
 		}
-		ch.lastQueue = cmd.Name
-		ch.reply(m.NoWait, &protocol.QueueDeclareOk{
-			Queue: cmd.Name, MessageCount: r.Messages, ConsumerCount: r.Consumers,
+		ch.lastQueue = name
+		ch.reply(noWait, &protocol.QueueDeclareOk{
+			Queue: name, MessageCount: r.Messages, ConsumerCount: r.Consumers,
 		})
 	})
 }

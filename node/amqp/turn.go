@@ -91,8 +91,13 @@ func (c *connection) takeTurn(b *burst) (room <-chan struct{}, ended bool) {
 	return c.flow.Room(), c.ended
 }
 
+// nameCost is the most memory of a name in a map, in bytes.
+const nameCost = 320
+
+// reportBuffers reports all memory that a client can make its connection keep, except what hold
+// counts.
 func (c *connection) reportBuffers() {
-	bytes := c.out.size() + c.in.postponed + cap(c.withOffset)
+	bytes := c.out.size() + c.in.postponed + cap(c.withOffset) + cap(c.spareBody) + c.listBytes + len(c.exclusive)*nameCost
 	for _, k := range c.streams {
 		bytes += k.stream.reader.Held()
 	}
@@ -118,6 +123,7 @@ func (c *connection) linger() {
 
 func (c *connection) work() {
 	c.s.BeginTurn()
+	c.flow.BeginTurn()
 	c.handleNotices()
 	c.handleFrames()
 	c.deliverStreams()
@@ -311,7 +317,9 @@ func isMethod(f protocol.Frame, want protocol.ID) bool {
 // endBurst lets the reader read on, and handles the error with which the burst ended, if it did.
 func (c *connection) endBurst() {
 	for _, ch := range c.dirty {
-		ch.content.own()
+		if !ch.content.own(c) {
+			break
+		}
 	}
 	err := c.in.next()
 	if err == nil {
@@ -333,6 +341,7 @@ func (c *connection) flushGathered() {
 	for _, ch := range c.dirty {
 		ch.flushSettles()
 		ch.flushConfirms()
+		ch.countLists()
 		ch.dirty = ch.content.state != contentNone
 		if ch.dirty {
 			kept = append(kept, ch)

@@ -9,6 +9,9 @@ type unacked struct {
 	settled bool   // has been, and waits for those before it to leave the list
 }
 
+// unackedSize is the size of an unacked in bytes.
+const unackedSize = 24
+
 // keepUnacked is the longest list that is kept when nothing is in it.
 const keepUnacked = 4096
 

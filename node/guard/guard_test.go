@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -400,6 +401,26 @@ func TestVariablesAreLiteral(t *testing.T) {
 					t.Errorf("%s = %q in %s: %q is not %v", variable, c.name, c.pattern, key, want)
 				}
 			}
+		}
+	}
+}
+
+func TestPersonalRulesAreCounted(t *testing.T) {
+	r := &Rules{topics: map[string]*[3]*pattern{}, personal: []access.TopicPermission{{Write: `^{client_id}\..*`, Read: `^a\.{client_id}$`}}}
+	heap := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	for _, length := range []int{20, maxClientID, 65_000} {
+		id, all, before := strings.Repeat("c", length), make([]*Rules, 100), heap()
+		for i := range all {
+			all[i] = r.For(id)
+		}
+		used, counted := (heap()-before)/int64(len(all)), all[0].Memory()
+		if used > 2*counted || counted > 128<<10 {
+			t.Errorf("an identifier of %d bytes takes %d, and counts %d", length, used, counted)
 		}
 	}
 }

@@ -21,6 +21,7 @@ type Rules struct {
 	patterns    [3]*pattern // by access.Right
 	topics      map[string]*[3]*pattern
 	personal    []access.TopicPermission // those with {client_id}; see For
+	memory      int64                    // of the patterns that For has compiled
 }
 
 // Rules returns what a user may do in a vhost now.
@@ -84,6 +85,16 @@ func (g *Guard) read(user, vhost string) *Rules {
 // clientID stands for the identifier of an MQTT client in topic permissions.
 const clientID = "{client_id}"
 
+const (
+	// maxClientID is the longest identifier that replaces clientID, in bytes.
+	maxClientID = 255
+	// A compiled pattern takes about patternMemory, and patternByteMemory for each byte of its text.
+	patternMemory, patternByteMemory = 1 << 10, 100
+)
+
+// Memory returns about how many bytes these rules do not share with other connections.
+func (r *Rules) Memory() int64 { return r.memory }
+
 // For returns what the user may do as an MQTT client with this identifier; empty: as no such
 // client.
 func (r *Rules) For(client string) *Rules {
@@ -92,9 +103,14 @@ func (r *Rules) For(client string) *Rules {
 	}
 	own := *r
 	own.topics = maps.Clone(r.topics)
+	if len(client) > maxClientID {
+		client = "#" // matches nothing
+	}
 	id := literal(client)
 	for _, t := range r.personal {
-		all := compileAll("", strings.ReplaceAll(t.Write, clientID, id), strings.ReplaceAll(t.Read, clientID, id))
+		write, read := strings.ReplaceAll(t.Write, clientID, id), strings.ReplaceAll(t.Read, clientID, id)
+		all := compileAll("", write, read)
+		own.memory += int64(2*patternMemory + (len(write)+len(read))*patternByteMemory)
 		own.topics[t.Exchange] = &all
 	}
 	return &own

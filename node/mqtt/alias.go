@@ -11,6 +11,7 @@ type aliases struct {
 	theirs map[uint16][]byte // topics of the client's aliases
 	ours   map[string]uint16 // aliases of topics that the client was sent
 	most   int               // of ours
+	bytes  int               // of all topics
 }
 
 // aliasSize is how many bytes an alias can add to a packet.
@@ -22,6 +23,7 @@ func (a *aliases) resolve(m *mqtt.Publish, alias uint16) error {
 		if a.theirs == nil {
 			a.theirs = make(map[uint16][]byte)
 		}
+		a.bytes += len(m.Topic) - len(a.theirs[alias])
 		a.theirs[alias] = bytes.Clone(m.Topic)
 		return nil
 	}
@@ -44,6 +46,7 @@ func (a *aliases) replace(m *mqtt.Publish) {
 		}
 		alias = uint16(len(a.ours) + 1)
 		a.ours[string(m.Topic)] = alias
+		a.bytes += len(m.Topic)
 	}
 	m.Properties = m.Properties.AppendNumber(mqtt.TopicAlias, uint32(alias))
 	if known {

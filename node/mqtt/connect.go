@@ -226,7 +226,7 @@ func (c *connection) sessionOpened(r *command.Result, ack *mqtt.Connack) {
 		return
 	}
 	if refusal := c.resumeSession(r.Session); refusal != nil {
-		c.fail(mqtt.Errorf(mqtt.NotAuthorized, "%s", refusal.Text))
+		c.fail(mqtt.Errorf(codeOf(refusal), "%s", refusal.Text))
 		return
 	}
 	c.stopTimer()

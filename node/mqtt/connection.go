@@ -97,6 +97,7 @@ type connection struct {
 	settles
 	resumption
 	retrievals []*retrieval // of retained messages
+	retryAt    time.Time    // see wakeLater
 	unsaved    bool         // see saveProgress
 }
 
@@ -255,6 +256,7 @@ func (c *connection) work() {
 func (c *connection) handleAll() {
 	c.scratch = scratches.Get().(*scratch)
 	c.s.BeginTurn()
+	c.flow.BeginTurn()
 	for again := true; again; {
 		c.handleNotices()
 		stalled := c.stalled()
@@ -276,7 +278,7 @@ func (c *connection) handleAll() {
 	}
 	c.s.EndTurn()
 	c.excuse()
-	c.s.SetBuffers(c.out.size() + len(c.properties))
+	c.s.SetBuffers(c.out.size() + len(c.properties) + len(c.client) + c.aliases.bytes + c.nameBytes)
 	c.s.Proposer.Send()
 	c.awaitRoom()
 	if c.state == stateClosing && c.out.idle() {

@@ -35,6 +35,11 @@ func (c *connection) checkSubscription(s *subscription, limits *limit.Values) *m
 	if c.levels+s.levels() > maxFilterLevels {
 		return mqtt.Errorf(mqtt.QuotaExceeded, "the client's topic filters exceed the limit of %d levels in total", maxFilterLevels)
 	}
+	if c.consumer(tagOf(s)) == nil {
+		if refusal := c.s.MayConsume(); refusal != nil {
+			return mqtt.Errorf(mqtt.QuotaExceeded, "%s", refusal.Text)
+		}
+	}
 	return nil
 }
 

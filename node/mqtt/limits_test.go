@@ -1,6 +1,8 @@
 package mqtt
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -62,9 +64,8 @@ func TestLimitsOnShape(t *testing.T) {
 
 // TestRetainedSearchEndsItsTurn wants a filter that matches nothing to leave room for other events.
 func TestRetainedSearchEndsItsTurn(t *testing.T) {
-	c, state := testConnection(t), new(limitsState)
-	c.cfg.State, c.state = state, stateRunning
-	c.woken.Store(true) // no other turn begins
+	c, state := enter(t, new(session.Limits), "a", &countingProposer{room: 1}), new(limitsState)
+	c.cfg.State = state
 	s := newSubscription("+/none", mqtt.Options{}, 0)
 	c.replace(nil, s)
 	c.retrievals = []*retrieval{{to: s}}
@@ -108,5 +109,88 @@ func TestFiltersWaitForRoom(t *testing.T) {
 	}
 	if len(c.retrievals) != 1 {
 		t.Errorf("%d retrievals for one subscription", len(c.retrievals))
+	}
+}
+
+// enter returns a running connection of a vhost.
+func enter(t *testing.T, limits *session.Limits, vhost string, p session.Proposer) *connection {
+	c := testConnection(t)
+	c.s.Limits, c.s.Proposer, c.s.HasVHost = limits, p, func(context.Context, string) bool { return true }
+	if _, refusal := c.s.Enter(t.Context(), "user", vhost, ""); refusal != nil {
+		t.Fatal(refusal)
+	}
+	c.state, c.flow = stateRunning, c.s.NewFlow(1)
+	c.woken.Store(true) // no other turn begins
+	return c
+}
+
+func (*countingProposer) SetOrigin(command.Origin) {}
+func (*countingProposer) Send()                    {}
+
+func TestSubscriptionsUseTheShare(t *testing.T) {
+	limits := new(session.Limits)
+	limits.SetMemory(1)
+	c := enter(t, limits, "a", new(countingProposer))
+	c.s.AddConsumers(1 << 20)
+	values := c.cfg.State.Limits()
+	wantCode(t, c.checkSubscription(newSubscription("$share/g/a", mqtt.Options{}, 0), &values), mqtt.QuotaExceeded, "its share")
+	kept := &command.ConnState{Channels: []command.ChannelState{{Number: 1, Consumers: []command.ConsumerState{{Tag: tagQoS1}}}}}
+	if refusal := c.resumeSession(kept); refusal == nil || !refusal.Limit {
+		t.Errorf("resuming a session: %v", refusal)
+	}
+}
+
+func TestLongNamesCountAsBuffers(t *testing.T) {
+	c, long := enter(t, new(session.Limits), "a", new(countingProposer)), strings.Repeat("t", 60_000)
+	c.client, c.aliases.most = long, 1
+	c.aliases.replace(&mqtt.Publish{Topic: []byte(long)})
+	for range 2 {
+		if err := c.aliases.resolve(&mqtt.Publish{Topic: []byte(long)}, 1); err != nil {
+			t.Fatal(err)
+		}
+		c.replace(c.subscription(long), newSubscription(long, mqtt.Options{}, 0))
+	}
+	if c.work(); c.s.Buffered()/int64(len(long)) != 4 {
+		t.Errorf("%d bytes for four names of %d", c.s.Buffered(), len(long))
+	}
+}
+
+func TestEmptyHeldPacketsAreBounded(t *testing.T) {
+	var h held
+	for h.add(mqtt.Packet{}) {
+		if len(h) > maxHeld {
+			t.Fatal("no limit")
+		}
+	}
+}
+
+// largeRetained has one large retained message with QoS 1.
+type largeRetained struct {
+	State
+	message command.Message
+}
+
+func (s *largeRetained) Retained(string, *fsm.RetainedQuery) ([]fsm.RetainedMessage, string, bool, error) {
+	return []fsm.RetainedMessage{{Topic: "a", Message: &s.message}}, "", false, nil
+}
+
+func TestCopiesOfRetainedMessagesWait(t *testing.T) {
+	limits, p, state := new(session.Limits), &countingProposer{room: 100}, new(largeRetained)
+	subscribe := func(vhost string) *connection {
+		c, s := enter(t, limits, vhost, p), newSubscription("a", mqtt.Options{QoS: 1}, 0)
+		state.message = command.Message{Key: []byte("a"), Body: make([]byte, 9<<20)}
+		state.message.Properties = bytes.Clone(c.command(&mqtt.Publish{QoS: 1, Topic: []byte("a")}).Properties)
+		c.cfg.State, c.retrievals = state, []*retrieval{{to: s}}
+		c.replace(nil, s)
+		c.sendRetained()
+		return c
+	}
+	first, _, third, _ := subscribe("a"), subscribe("a"), subscribe("a"), subscribe("b")
+	if p.commands != 3 || len(third.retrievals) != 1 {
+		t.Fatalf("%d copies; the third client has %d searches left", p.commands, len(third.retrievals))
+	}
+	first.finishCall(0, new(command.Result))
+	if third.sendRetained(); p.commands != 4 {
+		t.Errorf("%d copies after a result", p.commands)
 	}
 }

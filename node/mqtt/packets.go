@@ -141,7 +141,8 @@ const maxHeld = 8 << 10
 
 // add keeps a copy of a packet, if there is room.
 func (h *held) add(p mqtt.Packet) bool {
-	size := len(p.Body)
+	const packetCost = 32 // a body may be empty
+	size := len(p.Body) + len(*h)*packetCost
 	for _, p := range *h {
 		size += len(p.Body)
 	}

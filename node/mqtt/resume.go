@@ -21,7 +21,7 @@ type resumption struct {
 const slice = 64
 
 // resumeSession restores what the machine has kept of the session; nil: it is new. It returns why
-// the user may not have it: another one may have begun it.
+// the client may not have it: another user may have begun it, or the vhost's share is used up.
 func (c *connection) resumeSession(s *command.ConnState) *command.Error {
 	if s == nil {
 		return nil
@@ -33,6 +33,9 @@ func (c *connection) resumeSession(s *command.ConnState) *command.Error {
 		}
 		c.channel.Received(ch.Ordinal)
 		for _, k := range ch.Consumers {
+			if refusal := c.s.MayConsume(); refusal != nil {
+				return refusal
+			}
 			c.consumers = append(c.consumers, &consumer{tag: k.Tag, queue: k.Queue})
 			c.s.AddConsumers(1)
 			for _, s := range c.resumed(k.Tag, k.Queue) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"warren/fsm"
 	"warren/fsm/command"
@@ -39,7 +40,11 @@ func (c *connection) sendRetained() {
 			return
 		}
 		r := c.retrievals[0]
-		if r.pending > 0 || c.flow.Room() != nil {
+		if r.pending > 0 || !c.flow.MayRead() {
+			return
+		}
+		if r.to.QoS > 0 && !c.s.MayCopy() {
+			c.wakeLater()
 			return
 		}
 		c.unsaved = c.unsaved || r.to.QoS > 0
@@ -75,6 +80,17 @@ func (c *connection) sendRetained() {
 	}
 }
 
+// copyRetry is how long a client waits while its vhost queues too many retained messages.
+const copyRetry = 100 * time.Millisecond
+
+// wakeLater schedules a turn after copyRetry, unless one is already scheduled.
+func (c *connection) wakeLater() {
+	if now := c.s.Now(); !now.Before(c.retryAt) {
+		c.retryAt = now.Add(copyRetry)
+		time.AfterFunc(copyRetry, c.wake)
+	}
+}
+
 // deliverRetained sends a message with QoS 0. One with a higher QoS goes through the queue of the
 // session, which remembers it until the client has acknowledged it.
 func (c *connection) deliverRetained(r *retrieval, m *fsm.RetainedMessage) {
@@ -83,7 +99,13 @@ func (c *connection) deliverRetained(r *retrieval, m *fsm.RetainedMessage) {
 	c.scratch.topic = v.topic
 	if min(v.qos, r.to.QoS) > 0 {
 		r.pending++
-		c.call(c.queueRetained(m), func(*command.Result) { r.pending-- })
+		size := m.Message.Size()
+		c.flow.Spend(size)
+		c.s.AddCopies(size)
+		c.call(c.queueRetained(m), func(*command.Result) {
+			r.pending--
+			c.s.AddCopies(-size)
+		})
 		return
 	}
 	p := mqtt.Publish{Retain: true, Topic: v.topic}

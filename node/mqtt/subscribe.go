@@ -36,6 +36,7 @@ type subscriptions struct {
 	wildcards  []*subscription // with wildcards, and not shared
 	noLocal    int             // subscriptions that exclude the client's own messages
 	levels     int             // of all filters
+	nameBytes  int             // of all subscriptions
 	consumers  []*consumer
 }
 
@@ -154,6 +155,7 @@ func (c *connection) subscribe(p mqtt.Packet) error {
 			added = append(added, &retrieval{to: s, pending: 1})
 		}
 		a.left++
+		c.flow.Spend(len(c.client) + len(s.name))
 		c.add(s, func(err *command.Error) {
 			if err != nil {
 				c.log.Warn("subscription failed", "filter", s.name, "error", err.Text)
@@ -295,6 +297,7 @@ func (l *subscriptions) replace(old, s *subscription) {
 			l.wildcards = slices.Delete(l.wildcards, last, last+1)
 		}
 		l.levels -= old.levels()
+		l.nameBytes -= len(old.name)
 		if old.NoLocal {
 			l.noLocal--
 		}
@@ -307,6 +310,7 @@ func (l *subscriptions) replace(old, s *subscription) {
 			l.wildcards = append(l.wildcards, s)
 		}
 		l.levels += s.levels()
+		l.nameBytes += len(s.name)
 		if s.NoLocal {
 			l.noLocal++
 		}
@@ -399,6 +403,7 @@ func (c *connection) unsubscribe(p mqtt.Packet) error {
 			return
 		}
 		a.left++
+		c.flow.Spend(len(c.client) + len(s.name))
 		c.remove(s, done)
 	}
 	return nil

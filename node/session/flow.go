@@ -9,8 +9,7 @@ import (
 const (
 	// MaxUnanswered is how many publishes of a connection may be without an outcome.
 	MaxUnanswered = 1 << 16
-	// roomCommands is how many commands are read between two questions for room, at most. After a
-	// publish of more than roomBytes the next command asks.
+	// After so many commands or bytes, the next command asks for room again.
 	roomCommands, roomBytes = 32, 32 << 10
 )
 
@@ -34,6 +33,8 @@ type Flow struct {
 
 	room    <-chan struct{} // the proposer is full, and closes this when the session may propose again
 	unasked int             // commands until the proposer is asked again
+	spent   int             // bytes since it was asked
+	granted bool            // room came after a wait, and no turn has used it yet
 }
 
 // NewFlow returns the flow of a session. Publishes of so many bytes may be without an outcome.
@@ -46,7 +47,7 @@ func (f *Flow) MayRead() bool {
 	if f.room != nil || f.Full() {
 		return false
 	}
-	if f.unasked > 0 {
+	if f.unasked > 0 && f.spent <= roomBytes {
 		f.unasked--
 		return true
 	}
@@ -54,9 +55,21 @@ func (f *Flow) MayRead() bool {
 	if f.room != nil {
 		return false
 	}
-	f.unasked = roomCommands
+	f.unasked, f.spent = roomCommands, 0
 	return true
 }
+
+// BeginTurn forgets the room of earlier turns. Otherwise thousands of idle connections could all
+// use theirs at once.
+func (f *Flow) BeginTurn() {
+	if !f.granted {
+		f.unasked = 0
+	}
+	f.granted = false
+}
+
+// Spend counts bytes of a command against the room. AddLogged does that for publishes.
+func (f *Flow) Spend(bytes int) { f.spent += bytes }
 
 // Room is nil if the proposer is not full; otherwise the caller waits for it, and calls HasRoom.
 func (f *Flow) Room() <-chan struct{} { return f.room }
@@ -64,7 +77,7 @@ func (f *Flow) Room() <-chan struct{} { return f.room }
 // HasRoom says that the proposer has closed room.
 func (f *Flow) HasRoom(room <-chan struct{}) {
 	if f.room == room {
-		f.room, f.unasked = nil, roomCommands // asking now would mean waiting again
+		f.room, f.unasked, f.spent, f.granted = nil, roomCommands, 0, true // asking now would mean waiting again
 	}
 }
 
@@ -137,9 +150,7 @@ func (f *Flow) AddLogged(size int) {
 	}
 	f.sizes = append(f.sizes, int32(size))
 	f.bytes += size
-	if size > roomBytes {
-		f.unasked = 0
-	}
+	f.Spend(size)
 }
 
 // LoggedDone takes the results of the oldest n publishes in the log.

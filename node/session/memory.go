@@ -7,7 +7,8 @@ import (
 	"warren/fsm/command"
 )
 
-// LeastHeld is how many bytes a connection must hold to be closed for what all hold together.
+// LeastHeld is how many bytes a connection must hold to be among the first that are closed for what
+// all hold together.
 const LeastHeld = 64 << 10
 
 // memory counts what a session holds for its client. The protocol's goroutine and the senders of

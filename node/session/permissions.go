@@ -21,6 +21,7 @@ type Rules interface {
 	Allows(n *access.Need) bool      // the user has the permission
 	Impersonates() bool              // the user may publish in the name of others
 	Restricted(exchange string) bool // the exchange has topic permissions for the user
+	Memory() int64                   // bytes that only this connection's rules take
 }
 
 // maxGranted is how many granted permissions a connection remembers.

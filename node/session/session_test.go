@@ -231,3 +231,31 @@ func TestReplyAfterTheEnd(t *testing.T) {
 		t.Errorf("%d bytes are held for a session that has ended", n)
 	}
 }
+
+// askedProposer counts the questions for room.
+type askedProposer struct {
+	proposer
+	asked int
+}
+
+func (p *askedProposer) Room() <-chan struct{} { p.asked++; return nil }
+
+func TestRoomIsForFewBytesAndOneTurn(t *testing.T) {
+	p := new(askedProposer)
+	f := Flow{proposer: p, most: 1 << 30}
+	for i, step := range []struct {
+		do    func()
+		asked int
+	}{
+		{func() {}, 1},
+		{func() { f.AddLogged(roomBytes / 2) }, 1},
+		{func() { f.Spend(roomBytes/2 + 1) }, 2},
+		{f.BeginTurn, 3},
+		{func() { f.HasRoom(nil); f.BeginTurn() }, 3},
+		{f.BeginTurn, 4},
+	} {
+		if step.do(); !f.MayRead() || p.asked != step.asked {
+			t.Fatalf("step %d: asked %d times, want %d", i, p.asked, step.asked)
+		}
+	}
+}

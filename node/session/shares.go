@@ -64,6 +64,7 @@ type share struct {
 	vhost     string
 	used      Cost
 	consumers atomic.Int64
+	copies    atomic.Int64  // see AddCopies
 	working   chan struct{} // has a value for each turn in progress; see Work
 }
 
@@ -140,11 +141,15 @@ type account struct {
 	share     *share // nil before Enter and after End
 	used      Cost
 	consumers int64
+	copies    int64
 }
 
 // openAccount counts the connection against the share of its vhost.
 func (s *Session) openAccount(vhost string) (refusal *command.Error) {
 	c := Cost{Memory: s.IdleMemory}
+	if rules := s.Permissions.rules; rules != nil {
+		c.Memory += rules.Memory()
+	}
 	if !s.Internal {
 		c.Sockets = 1
 	}
@@ -196,9 +201,27 @@ func (s *Session) chargeConsumers(n int64) {
 	}
 }
 
+// maxCopies is how many bytes of AddCopies a vhost may have before MayCopy refuses.
+const maxCopies = 16 << 20
+
+// MayCopy reports whether the session may propose copies of stored messages now. Room alone does
+// not bound them: it admits many connections at once, and a short request can cause a large copy.
+func (s *Session) MayCopy() bool {
+	return s.account.share == nil || s.account.share.copies.Load() < maxCopies
+}
+
+// AddCopies counts the bytes of copies without a result, or, below 0, releases them.
+func (s *Session) AddCopies(bytes int) {
+	if a := &s.account; a.share != nil {
+		a.copies += int64(bytes)
+		a.share.copies.Add(int64(bytes))
+	}
+}
+
 func (s *Session) closeAccount() {
 	if a := &s.account; a.share != nil {
 		a.share.consumers.Add(-a.consumers)
+		a.share.copies.Add(-a.copies)
 		s.Limits.shares.charge(a.share, a.used.negative())
 		*a = account{}
 	}

@@ -110,3 +110,16 @@ func TestConnectionsAndVHostsHaveOneBudget(t *testing.T) {
 		t.Error("a watermark that only raises the alarm is divided")
 	}
 }
+
+type largeRules struct{ Rules }
+
+func (largeRules) Memory() int64 { return minConnectionMemory }
+
+func TestOwnRulesUseTheShare(t *testing.T) {
+	s := newSession(t)
+	s.Limits.SetMemory(1)
+	s.Permissions.rules = largeRules{}
+	if s.openAccount("a") == nil {
+		t.Error("the connection was accepted")
+	}
+}
