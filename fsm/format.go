@@ -19,11 +19,11 @@ length.
                count; consumers: id, queue id, declaration, priority, limit, delivered, gone
     ids of the waiting consumers, line after line, 0
     per queue, records:  chunks: distance to the one before + 1, flags, bitmap of what is present (unless
-                         all), bitmap of delivered before (unless none), body sizes (or one for all),
-                         sizes without the bodies (or one for all),
+                         all), bitmap of delivered before (unless none), first size (of the body, of
+                         the rest), the size of each message (unless all have the first one),
                          count; parts: distance to the one before, slots, messages; at the end 0
-    per queue, messages: distance to the one before, delivered before, exchange, key, properties,
-                         body; at the end 0
+    per queue, messages: distance to the one before, delivered before, first size (once in a
+                         chunk), exchange, key, properties, body; at the end 0
     per stream, instead of these two: offset of the first message, and of the first that came with the
                          newest entry; runs: messages, their bytes, bytes of their bodies, time of the
                          first, milliseconds to the last, flags, count; digests of filter values; then, at

@@ -46,8 +46,12 @@ func (m *Machine) awaitGlobal(name string) {
 }
 
 // consumerOverdue ends a consumer with an overdue delivery, and requeues its overdue deliveries. If
-// the client has cancelled the consumer before, the effect names only the delivery.
+// the client has cancelled the consumer before, the effect names only the delivery. A throttled
+// consumer may be due only to resume.
 func (m *Machine) consumerOverdue(c *queue.Consumer) {
+	if c.Resume() {
+		return
+	}
 	cutoff, cost := m.leaseCutoff(c.Queue.Spec.VHost)
 	defer m.shared.Meter.Charge(cost, 1)
 	if !c.Overdue(cutoff) {

@@ -163,6 +163,16 @@ func readCapacities(l *loader, r *encoding.Reader) {
 func (m *Machine) checkAccounts() error {
 	pool := quota.Pool{VHosts: int64(len(m.vhosts))}
 	m.limitPool(&pool)
+	deliveries := make(map[*quota.Account]int64)
+	for _, e := range m.owners() {
+		for _, conn := range sorted.Keys(e.connections) {
+			channels := e.connections[conn].channels
+			for _, number := range sorted.Keys(channels) {
+				account, bytes := channels[number].Recount()
+				deliveries[account] += bytes
+			}
+		}
+	}
 	for _, name := range sorted.Keys(m.vhosts) {
 		v := m.vhosts[name]
 		want, err := v.Recount()
@@ -176,6 +186,7 @@ func (m *Machine) checkAccounts() error {
 		for _, k := range sortedParameters(v.parameters) {
 			want.Entities += v.parameters[k].memory()
 		}
+		want.Index += deliveries[v.Account]
 		if want != v.Account.Counts {
 			return fmt.Errorf("vhost %q counts %+v and holds %+v", name, v.Account.Counts, want)
 		}

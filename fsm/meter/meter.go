@@ -22,7 +22,7 @@ const (
 	Value Cost = 150
 	// Copy puts a message in one queue, or delivers, settles or requeues it.
 	Copy Cost = 200
-	// Chunk begins the index of a queue's next messages. It is mostly reused, so it counts half.
+	// Chunk begins or copies the index of a queue's messages. It is mostly reused, so it counts half.
 	Chunk Cost = 560
 	// Message takes a message out of its queue to expire, move or route it.
 	Message Cost = 1000

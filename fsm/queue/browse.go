@@ -77,7 +77,7 @@ func stateOf(c *page, slot int) State {
 		return IsReady
 	case c.parked.has(slot):
 		return IsParked
-	case moment(c.waits, slot) != 0:
+	case c.waits.at(slot) != 0:
 		return IsDelayed
 	}
 	return IsUnacked

@@ -1,6 +1,8 @@
 package queue
 
 import (
+	"slices"
+
 	"warren/fsm/command"
 	"warren/fsm/internal/due"
 	"warren/fsm/internal/shrink"
@@ -40,6 +42,9 @@ type Channel struct {
 	timer     due.Item           // of gets, in store.Timers
 	revoked   numbered[struct{}] // overdue deliveries that were requeued, and that the client has not settled since
 	published numbered[struct{}] // identifiers of messages: see receipts.go
+
+	index        int64 // memory of its deliveries: see weigh
+	indexAccount *quota.Account
 
 	consumersPeak, tagsPeak shrink.Peak
 }
@@ -128,6 +133,7 @@ func (ch *Channel) SetPrefetch(n uint32) {
 func (ch *Channel) hold(d delivery) uint64 {
 	ch.Ordinal++
 	ch.deliveries.add(&ch.store.deliveries, ch.Ordinal, d)
+	ch.reweigh()
 	ch.stamp(d)
 	if d.consumer != nil {
 		ch.unacked++
@@ -155,6 +161,7 @@ func (ch *Channel) Settle(from, to uint64, disposition command.Disposition) bool
 // settleRange stops when limit is spent. Deliveries of deleted queues are not in snapshots, so they
 // cost nothing and never stop it.
 func (ch *Channel) settleRange(from, to uint64, disposition command.Disposition, why cause, limit *meter.Meter) bool {
+	defer ch.settled()
 	begun := false
 	return ch.deliveries.removeRange(&ch.store.deliveries, from, to, func(_ uint64, d delivery) bool {
 		if !d.queue.deleted {
@@ -167,6 +174,15 @@ func (ch *Channel) settleRange(from, to uint64, disposition command.Disposition,
 		ch.settle(d, disposition, why)
 		return true
 	})
+}
+
+// settled releases the memory of deliveries that have ended.
+func (ch *Channel) settled() {
+	ch.reweigh()
+	if oversized(cap(ch.marks), ch.deliveries.count) {
+		ch.thin()
+		ch.marks = slices.Clone(ch.marks)
+	}
 }
 
 func (ch *Channel) settle(d delivery, disposition command.Disposition, why cause) {
@@ -183,7 +199,8 @@ func (ch *Channel) settle(d delivery, disposition command.Disposition, why cause
 	}
 	ch.unacked--
 	c.unacked--
-	c.throttled = false
+	c.unthrottle()
+	c.held.shrink(ch, int(c.unacked))
 	if c.gone {
 		c.forget()
 		return

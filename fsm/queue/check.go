@@ -85,7 +85,7 @@ func (s *Census) Queue(q *Queue) error {
 				parked, parkedBytes = parked+1, parkedBytes+size
 				return
 			}
-			if moment(c.waits, slot) != 0 {
+			if c.waits.at(slot) != 0 {
 				delayed, delayedBytes = delayed+1, delayedBytes+size
 				return
 			}
@@ -136,15 +136,13 @@ func (s *Census) disk(c *page) error {
 		end = p.to
 		s.records[p.record] = true
 	}
-	for slot := range c.values {
-		if m := c.values[slot]; m != nil {
-			held += cost(m)
-			if slot >= c.stored {
-				unsaved += recorded(m)
-			}
-			if !c.present.has(slot) {
-				return fmt.Errorf("slot %d is empty and has a message", slot)
-			}
+	for slot, m := range c.values.all() {
+		held += cost(m)
+		if slot >= c.stored {
+			unsaved += recorded(m)
+		}
+		if !c.present.has(slot) || c.sizes.at(slot) != sizeOf(m) {
+			return fmt.Errorf("slot %d has a message, and is empty or has another size", slot)
 		}
 	}
 	s.cost += held

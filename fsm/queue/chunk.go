@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"math/bits"
 	"slices"
+
+	"warren/fsm/quota"
 )
 
-// chunkSize is the number of slots of a chunk. It bounds what the first change after a capture
-// copies, and how much memory one old message keeps.
+// chunkSize is the number of slots of a chunk.
 const chunkSize = 1024
 
 // A bitmap has a bit for each slot of a chunk.
@@ -56,6 +57,14 @@ func (b *bitmap) within(from, to int) int {
 	return n
 }
 
+// leaves returns the number of leaves that a column needs for the bits set.
+func (b *bitmap) leaves() (n int64) {
+	for _, w := range b {
+		n += int64(min(uint32(w), 1) + min(uint32(w>>leafSize), 1))
+	}
+	return n
+}
+
 // end returns the slot behind the last bit set, or 0.
 func (b *bitmap) end() int {
 	for w := len(b) - 1; w >= 0; w-- {
@@ -70,7 +79,7 @@ func (b *bitmap) end() int {
 // present are zero.
 //
 // Messages on disk may be away: present, but without a value in memory.
-type chunk[T any] struct {
+type chunk[T comparable] struct {
 	generation  uint64 // of the pool when the chunk was made or copied
 	base        uint64 // a multiple of chunkSize
 	live        int    // values present
@@ -78,28 +87,27 @@ type chunk[T any] struct {
 	present     bitmap
 	readyBits   bitmap
 	redelivered bitmap // delivered before
-	values      []T    // grows up to chunkSize; what is away may be beyond its end
+	values      column[T]
 
 	disk // of messages only
 	life // of messages only
 }
 
 // at returns the value of a slot; zero if it is not in memory.
-func (c *chunk[T]) at(slot int) (v T) {
-	if slot < len(c.values) {
-		v = c.values[slot]
-	}
-	return v
-}
+func (c *chunk[T]) at(slot int) T { return c.values.at(slot) }
 
 // A pool reuses chunks, and knows which ones a capture may share.
-type pool[T any] struct {
+type pool[T comparable] struct {
 	generation uint64
 	free       []*chunk[T]
+	values     spares[T]
+	sizes      spares[uint32]
+	times      spares[int64]
+	tries      spares[Tries]
 	dropped    func(*disk) // is called for chunks of messages that are no longer used; may be nil
 }
 
-// maxFree bounds the memory that a pool keeps for reuse (8 to 24 KiB a chunk).
+// maxFree bounds the chunks that a pool keeps for reuse.
 const maxFree = 64
 
 // freeze has every chunk copied before its next change.
@@ -122,16 +130,23 @@ func (p *pool[T]) put(c *chunk[T]) {
 	}
 	c.life.end()
 	if c.generation == p.generation && len(p.free) < maxFree {
-		c.disk, c.life = disk{}, life{}
+		c.values, c.disk, c.life = column[T]{}, disk{}, life{}
 		p.free = append(p.free, c)
 	}
 }
 
 // A numbered holds values under growing numbers. Most are removed from the front. Memory and time
 // depend on the values it holds, not on their numbers.
-type numbered[T any] struct {
+type numbered[T comparable] struct {
 	chunks []*chunk[T] // by base; only the last may be empty
 	count  int
+
+	filled, leaves int32 // chunks and leaves with values; not kept up for messages, which may be away
+}
+
+// memory returns the counted bytes of values of a size, with their chunks.
+func (s *numbered[T]) memory(size int64) int64 {
+	return int64(s.filled)*quota.Chunk + int64(s.leaves)*leafSize*size
 }
 
 // find returns the index of the first chunk that ends behind n.
@@ -166,10 +181,10 @@ func (s *numbered[T]) inUse(n uint64) bool {
 	return ok && s.chunks[at].live > 0
 }
 
-// get returns the value with number n, which must be there. It is valid until the next change.
-func (s *numbered[T]) get(n uint64) *T {
+// get returns the value with number n, which must be there.
+func (s *numbered[T]) get(n uint64) T {
 	at, slot, _ := s.lookup(n)
-	return &s.chunks[at].values[slot]
+	return s.chunks[at].at(slot)
 }
 
 // next returns the lowest number of a value from n on.
@@ -192,8 +207,12 @@ func (s *numbered[T]) writable(p *pool[T], at int) *chunk[T] {
 	d := new(chunk[T])
 	*d = *c
 	d.generation = p.generation
-	d.values = slices.Clone(c.values)
-	d.life.own()
+	d.values.share()
+	d.sizes.low.share()
+	d.sizes.high.share()
+	d.deadlines.share()
+	d.tries.share()
+	d.waits.share()
 	s.chunks[at] = d
 	return d
 }
@@ -207,10 +226,13 @@ func (s *numbered[T]) add(p *pool[T], n uint64, v T) (*chunk[T], int) {
 	}
 	c := s.writable(p, at)
 	slot := int(n - base)
-	c.grow(slot)
-	c.values[slot] = v
+	s.leaves -= int32(c.values.leaves)
+	c.values.set(&p.values, slot, v)
+	s.leaves += int32(c.values.leaves)
 	c.present.set(slot)
-	c.live++
+	if c.live++; c.live == 1 {
+		s.filled++
+	}
 	s.count++
 	return c, slot
 }
@@ -232,30 +254,27 @@ func (s *numbered[T]) open(p *pool[T], base uint64) int {
 	return len(s.chunks) - 1
 }
 
-// grow makes room for a slot.
-func (c *chunk[T]) grow(slot int) {
-	if slot < len(c.values) {
-		return
-	}
-	if slot >= cap(c.values) {
-		size := min(max(8, 2*cap(c.values), slot+1), chunkSize)
-		values := make([]T, len(c.values), size)
-		copy(values, c.values)
-		c.values = values
-	}
-	c.values = c.values[:slot+1]
-}
-
-// erase removes a value from a writable chunk.
-func (c *chunk[T]) erase(slot int) {
-	if slot < len(c.values) {
-		var zero T
-		c.values[slot] = zero
+// erase removes a value from a writable chunk. The caller must tidy.
+func (s *numbered[T]) erase(p *pool[T], c *chunk[T], slot int) {
+	s.leaves -= int32(c.values.leaves)
+	c.values.clear(&p.values, slot)
+	s.leaves += int32(c.values.leaves)
+	c.sizes.low.clear(&p.sizes, slot)
+	c.sizes.high.clear(&p.sizes, slot)
+	c.deadlines.clear(&p.times, slot)
+	c.waits.clear(&p.times, slot)
+	c.tries.clear(&p.tries, slot)
+	if c.readyBits.has(slot) {
+		c.readyBits.clear(slot)
+		c.ready--
 	}
 	c.present.clear(slot)
 	c.redelivered.clear(slot)
-	c.life.forget(slot)
-	c.live--
+	c.parked.clear(slot)
+	if c.live--; c.live == 0 {
+		s.filled--
+	}
+	s.count--
 }
 
 // tidy removes an empty chunk, unless new values may enter it.
@@ -281,12 +300,7 @@ func (s *numbered[T]) tidy(p *pool[T], at int) {
 func (s *numbered[T]) remove(p *pool[T], at, slot int) T {
 	c := s.writable(p, at)
 	v := c.at(slot)
-	if c.readyBits.has(slot) {
-		c.readyBits.clear(slot)
-		c.ready--
-	}
-	c.erase(slot)
-	s.count--
+	s.erase(p, c, slot)
 	s.tidy(p, at)
 	return v
 }
@@ -325,8 +339,7 @@ func (s *numbered[T]) removeFrom(p *pool[T], at int, from, to uint64, f func(n u
 		if !f(base+uint64(slot), c.at(slot)) {
 			return false
 		}
-		c.erase(slot)
-		s.count--
+		s.erase(p, c, slot)
 	}
 	s.tidy(p, at)
 	return true

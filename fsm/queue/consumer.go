@@ -29,9 +29,9 @@ type Consumer struct {
 	timer   due.Item // in the store's Timers
 	expired bool     // ended because of an overdue delivery
 
-	gone       bool // cancelled, but has unsettled deliveries
-	throttled  bool // until it settles a delivery, because its vhost has too many unacknowledged ones
-	waiting    bool // in a level of the queue
+	gone       bool      // cancelled, but has unsettled deliveries
+	throttled  *due.Item // nil: it is not; see throttle.go
+	waiting    bool      // in a level of the queue
 	prev, next *Consumer
 }
 
@@ -55,7 +55,7 @@ func (c *Consumer) open() bool {
 	if c.Delivered >= c.Limit || c.Queue.single && c.Queue.serving() != c {
 		return false
 	}
-	if c.throttled || c.ByteLimit != 0 && c.Bytes >= c.ByteLimit {
+	if c.throttled != nil || c.ByteLimit != 0 && c.Bytes >= c.ByteLimit {
 		return false
 	}
 	if !c.Spec.NoAck && c.Spec.Prefetch != 0 && c.unacked >= c.Spec.Prefetch {
@@ -136,8 +136,8 @@ func (q *Queue) assign(sink Sink) (again bool) {
 			return false
 		}
 		c := q.levels[0].head
-		if c.unacked > 0 && !q.account.MayHoldMore() {
-			c.throttled = true
+		if c.unacked > 0 && c.throttled == nil && !q.account.MayHoldMore() {
+			c.throttle()
 		}
 		if !c.open() {
 			q.store.Meter.Charge(meter.Step, 1)
@@ -243,6 +243,7 @@ func (c *Consumer) Cancel() {
 	}
 	c.Queue.store.Meter.Charge(meter.Entity, 1)
 	c.gone = true
+	c.unthrottle()
 	c.countLive(-1)
 	if c.Queue.live == 0 {
 		c.Queue.Use()
@@ -273,6 +274,7 @@ func (c *Consumer) orphan() {
 		shrink.Delete(&c.Channel.tags, &c.Channel.tagsPeak, c.Spec.Tag)
 	}
 	c.waiting, c.prev, c.next = false, nil, nil
+	c.unthrottle()
 	c.timer.Remove()
 	wasFull := c.Channel.full()
 	c.Channel.unacked -= c.unacked
@@ -302,6 +304,7 @@ func (c *Consumer) Discard() {
 func (ch *Channel) discard(ordinal uint64) {
 	at, slot, _ := ch.deliveries.lookup(ordinal)
 	ch.settle(ch.deliveries.remove(&ch.store.deliveries, at, slot), command.Ack, failure)
+	ch.settled()
 }
 
 // OldestConsumer returns the oldest consumer, or nil. It may be cancelled.

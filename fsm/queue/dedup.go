@@ -26,7 +26,8 @@ type Dedup struct {
 	ttl  int64 // milliseconds; 0: no expiry
 
 	account    *quota.Account
-	ofMessages bool // each value leaves with its message
+	counted    int64 // in account
+	ofMessages bool  // each value leaves with its message
 
 	store  *Store
 	values numbered[remembered]
@@ -102,20 +103,20 @@ func (d *Dedup) remember(n uint64, v Digest, ttl, now int64) {
 	}
 	d.values.add(&d.store.remembered, n, r)
 	d.places[v] = n
-	d.count(1)
+	d.reweigh()
 }
 
 func (d *Dedup) oldest() (uint64, remembered) {
 	c := d.values.chunks[0]
 	slot := c.present.next(0)
-	return c.base + uint64(slot), c.values[slot]
+	return c.base + uint64(slot), c.at(slot)
 }
 
 // forget removes the value with a number, if there is one.
 func (d *Dedup) forget(n uint64) {
 	if at, slot, ok := d.values.lookup(n); ok {
 		shrink.Delete(&d.places, &d.peak, d.values.remove(&d.store.remembered, at, slot).digest)
-		d.count(-1)
+		d.reweigh()
 	}
 }
 
@@ -137,7 +138,7 @@ func (v Remembered) Write(w *encoding.Writer) {
 			n := c.base + uint64(slot)
 			w.Uint(n - before)
 			before = n
-			r := &c.values[slot]
+			r := c.at(slot)
 			w.Raw(r.digest[:])
 			w.Uint(uint64(r.until))
 		})
@@ -166,7 +167,7 @@ func (d *Dedup) Read(r *encoding.Reader) {
 		}
 		d.values.add(&d.store.remembered, n, v)
 		d.places[v.digest] = n
-		d.count(1)
+		d.reweigh()
 	}
 	if d.most > 0 && d.values.count > d.most {
 		r.Fail("%d values are remembered, %d may be", d.values.count, d.most)

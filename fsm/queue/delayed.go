@@ -9,6 +9,7 @@ import (
 	"warren/fsm/command"
 	"warren/fsm/internal/due"
 	"warren/fsm/internal/encoding"
+	"warren/fsm/internal/shrink"
 	"warren/fsm/internal/sorted"
 	"warren/fsm/meter"
 )
@@ -186,6 +187,7 @@ func (d *Delayed) Cancel(n uint64) *command.Message {
 			_, _, ok := d.dues.lookup(a.n)
 			return !ok
 		})
+		d.order = shrink.Tail(d.order)
 		slices.SortFunc(d.order, appointment.compare)
 	}
 	d.skip()
@@ -227,7 +229,7 @@ func (d *Delayed) push(a appointment) {
 func (d *Delayed) pop() {
 	last := len(d.order) - 1
 	d.order[0] = d.order[last]
-	d.order = d.order[:last]
+	d.order = shrink.Tail(d.order[:last])
 	for i := 0; ; {
 		child := 2*i + 1
 		if child >= last {
@@ -296,10 +298,9 @@ func (d *Delayed) First(f func(DelayedMessage) bool) (more bool) {
 
 // put adds a message under a given number.
 func (q *Queue) put(n uint64, m *command.Message) {
-	c, slot := q.messages.add(&q.store.messages, n, m)
+	c, slot := q.add(n, m)
 	c.readyBits.set(slot)
 	c.ready++
-	q.added(c, m)
 	q.laneAt(n).ready++
 	q.ready++
 	q.bytes += uint64(len(m.Body))
@@ -353,7 +354,7 @@ func (v Appointments) Write(w *encoding.Writer) {
 			n := c.base + uint64(slot)
 			w.Uint(n - before)
 			before = n
-			w.Uint(uint64(c.values[slot]))
+			w.Uint(uint64(c.at(slot)))
 		})
 	}
 	w.Uint(0)

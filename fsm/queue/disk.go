@@ -2,7 +2,6 @@ package queue
 
 import (
 	"fmt"
-	"slices"
 
 	"warren/fsm/command"
 )
@@ -10,13 +9,13 @@ import (
 // A page is a chunk of messages.
 type page = chunk[*command.Message]
 
-// disk says which messages of a chunk are on disk, and where. Its slices are never changed in
+// disk says which messages of a chunk are on disk, and where. Its parts are never changed in
 // place, because a copy of the chunk may share them.
 type disk struct {
 	parts   []part // by slot, without overlap
 	stored  int    // messages in slots below this have a record
-	bodies  sizes  // of messages that are not in memory
-	heads   sizes  // of the same messages without their bodies
+	sizes   sizes
+	heads   int64  // sum of the sizes without bodies
 	bytes   int64  // cost of the messages in memory
 	unsaved int64  // bytes of the messages without a record
 	weight  weight // of all messages, in memory or not
@@ -28,60 +27,6 @@ type part struct {
 	from, to int // slots, to not included
 	count    int // messages in the record
 	record   command.Record
-}
-
-// sizes are the sizes of one part of the messages of a chunk: one for all if they agree.
-type sizes struct {
-	all  uint32
-	each []uint32
-}
-
-func (s *sizes) at(slot int) uint32 {
-	if slot < len(s.each) {
-		return s.each[slot]
-	}
-	return s.all
-}
-
-// measure returns the sizes of the messages in slots below end. of is bodySize or headSize.
-func measure(c *page, end int, of func(*page, int) int) sizes {
-	var s sizes
-	first := true
-	for slot := c.present.next(0); slot < end; slot = c.present.next(slot + 1) {
-		size := uint32(of(c, slot))
-		switch {
-		case first:
-			s.all, first = size, false
-		case s.each == nil && size != s.all:
-			s.each = make([]uint32, end)
-			for before := range slot {
-				s.each[before] = s.all
-			}
-			s.each[slot] = size
-		case s.each != nil:
-			s.each[slot] = size
-		}
-	}
-	return s
-}
-
-// bodySize returns the size of the body of a message that may be away.
-func bodySize(c *page, slot int) int {
-	if m := c.at(slot); m != nil {
-		return len(m.Body)
-	}
-	return int(c.bodies.at(slot))
-}
-
-// headSize returns the size of a message that may be away, without its body.
-func headSize(c *page, slot int) int { return wholeSize(c, slot) - bodySize(c, slot) }
-
-// wholeSize returns Message.Size of a message that may be away.
-func wholeSize(c *page, slot int) int {
-	if m := c.at(slot); m != nil {
-		return m.Size()
-	}
-	return int(c.bodies.at(slot)) + int(c.heads.at(slot))
 }
 
 // messageCost is the memory of a message besides its bytes.
@@ -117,7 +62,7 @@ func (q *Queue) message(at, slot int) *command.Message {
 		return m
 	}
 	q.load(at, slot)
-	return q.messages.chunks[at].values[slot]
+	return q.messages.chunks[at].at(slot)
 }
 
 // load loads the part of a slot.
@@ -126,14 +71,13 @@ func (q *Queue) load(at, slot int) {
 	c := q.messages.writable(&s.messages, at)
 	i, err := c.partOf(slot)
 	if err == nil {
-		c.grow(min(c.parts[i].to, chunkSize) - 1)
 		err = readPart(s.records.Read, c, &c.parts[i], func(slot int, m *command.Message) {
-			c.values[slot] = m
+			c.values.set(&s.messages.values, slot, m)
 			c.bytes += cost(m)
 			s.resident += cost(m)
 		})
 	}
-	if err == nil && c.values[slot] == nil {
+	if err == nil && c.at(slot) == nil {
 		err = fmt.Errorf("%w: message %d is not in %+v", errRecord, c.base+uint64(slot), c.parts[i].record)
 	}
 	if err != nil {
@@ -276,28 +220,13 @@ func (q *Queue) evict(at int) bool {
 		return false
 	}
 	s := q.store
-	bodies, heads := measure(c, c.stored, bodySize), measure(c, c.stored, headSize)
-	if c.generation != s.messages.generation {
-		d := new(page)
-		*d = *c
-		d.generation = s.messages.generation
-		d.values = nil
-		d.life.own()
-		if c.present.next(c.stored) < chunkSize {
-			d.values = slices.Clone(c.values)
-		}
-		q.messages.chunks[at], c = d, d
-	}
-	c.bodies, c.heads = bodies, heads
+	c = q.messages.writable(&s.messages, at)
 	s.resident -= c.bytes
-	c.bytes = 0
-	if c.present.next(c.stored) == chunkSize {
-		c.values = nil
-		return true
-	}
-	clear(c.values[:min(c.stored, len(c.values))])
+	all := c.values
+	c.values, c.bytes = column[*command.Message]{}, 0
 	for slot := c.present.next(c.stored); slot < chunkSize; slot = c.present.next(slot + 1) {
-		c.bytes += cost(c.values[slot])
+		c.values.set(&s.messages.values, slot, all.at(slot))
+		c.bytes += cost(all.at(slot))
 	}
 	s.resident += c.bytes
 	return true
@@ -367,14 +296,25 @@ func (s *Store) Resident() int64 { return s.resident }
 // for each of its queues, because each one has its own records.
 func (s *Store) Unsaved() int64 { return s.unsaved }
 
-// added counts a message that was added to a chunk.
-func (q *Queue) added(c *page, m *command.Message) {
+// add adds a message under a number, and returns its place. It is not ready yet.
+func (q *Queue) add(n uint64, m *command.Message) (c *page, slot int) {
+	return q.addAfter(sizeOf(m), n, m)
+}
+
+// addAfter is add with the first size of the chunk, in case the chunk is empty.
+func (q *Queue) addAfter(first size, n uint64, m *command.Message) (c *page, slot int) {
 	s := q.store
-	q.count(c, q.indexKind.weigh(m.Size(), len(m.Body), c.live == 1), 1)
+	if c, slot = q.messages.add(&s.messages, n, m); c.live == 1 {
+		c.sizes.first = first
+	}
+	size := sizeOf(m)
+	c.sizes.set(&s.messages.sizes, slot, size)
+	q.count(c, size, 1)
 	c.bytes += cost(m)
 	c.unsaved += recorded(m)
 	s.resident += cost(m)
 	s.unsaved += recorded(m)
+	return c, slot
 }
 
 // EvictSlice is how many chunks one call evicts at most, so that it stops the machine only briefly.

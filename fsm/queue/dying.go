@@ -21,7 +21,7 @@ const fateBits = 3
 var fates = [1 << fateBits]Reason{"", Rejected, Expired, TooOften, MaxLen}
 
 // fate returns why the message of a slot is dying; "": it is not.
-func (l *life) fate(slot int) Reason { return fates[moment(l.waits, slot)&(1<<fateBits-1)] }
+func (l *life) fate(slot int) Reason { return fates[l.waits.at(slot)&(1<<fateBits-1)] }
 
 // setAside sets a message aside that the caller has taken out of all other counts. The chunk must
 // be writable.
@@ -32,7 +32,7 @@ func (q *Queue) setAside(c *page, slot int, size uint64, wait int64) {
 
 // countAside is setAside without a timer.
 func (q *Queue) countAside(c *page, slot int, size uint64, wait int64) {
-	setMoment(&c.waits, slot, wait)
+	q.setWait(c, slot, wait)
 	q.delayed++
 	q.delayedB += size
 	if c.fate(slot) != "" {
@@ -62,7 +62,7 @@ func (q *Queue) announce(at, slot int, reason Reason) {
 func (q *Queue) uncount(at, slot int) *page {
 	c := q.messages.writable(&q.store.messages, at)
 	size := uint64(bodySize(c, slot))
-	if moment(c.waits, slot) == 0 {
+	if c.waits.at(slot) == 0 {
 		q.unack(at, slot)
 		q.countUnacked(-1)
 		q.unackedB -= size
@@ -71,7 +71,7 @@ func (q *Queue) uncount(at, slot int) *page {
 	if c.fate(slot) != "" {
 		q.dying--
 	}
-	c.waits[slot] = 0
+	q.setWait(c, slot, 0)
 	q.delayed--
 	q.delayedB -= size
 	return c
@@ -89,7 +89,7 @@ func (d *Dead) RetryAt(ms int64) {
 	q := d.Queue
 	if at, slot, ok := q.messages.lookup(d.sequence); ok {
 		c := q.messages.writable(&q.store.messages, at)
-		c.waits[slot] = dyingFrom(ms, d.Reason)
+		q.setWait(c, slot, dyingFrom(ms, d.Reason))
 		q.expect(c, ms)
 	}
 }
@@ -106,9 +106,9 @@ func (d *Dead) AwaitRoom() {
 	until := q.store.now + minPause + pausePerChunk*int64(min(q.dying, len(q.messages.chunks)))
 	d.RetryAt(until)
 	c := q.messages.chunks[at]
-	for slot, w := range c.waits {
+	for slot, w := range c.waits.all() {
 		if reason := c.fate(slot); reason != "" && w>>fateBits < until {
-			c.waits[slot] = dyingFrom(until, reason)
+			q.setWait(c, slot, dyingFrom(until, reason))
 		}
 	}
 	q.store.Meter.Charge(meter.Step/4, chunkSize)
@@ -125,10 +125,7 @@ func (d *Dead) Park() {
 
 // appendAside appends a message that is in no count, and returns its place.
 func (q *Queue) appendAside(m *command.Message) (c *page, slot int) {
-	l := &q.lanes[q.laneOf(m)]
-	c, slot = q.messages.add(&q.store.messages, q.nextSequence(l), m)
-	q.added(c, m)
-	return c, slot
+	return q.add(q.nextSequence(&q.lanes[q.laneOf(m)]), m)
 }
 
 // PushDying takes a message that the full queue rejects, only to dead-letter it.
@@ -189,8 +186,12 @@ func (q *Queue) keepDying() {
 	}
 	q.delayed, q.delayedB = q.dying, 0
 	for _, c := range chunks {
+		if q.dying == 0 {
+			q.reuse(c)
+			continue
+		}
 		dying := 0
-		for slot := 0; q.dying > 0 && slot < len(c.waits); slot++ {
+		for slot := range c.waits.all() {
 			if c.fate(slot) != "" {
 				dying++
 				q.delayedB += uint64(bodySize(c, slot))

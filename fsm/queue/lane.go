@@ -12,6 +12,8 @@ type lane struct {
 	next  uint64 // sequence of the next message
 	first uint64 // no ready message of the lane stands before this
 	ready int
+
+	planned uint64 // see FirstOfPlan; not state
 }
 
 // laneShift is where the number of the lane stands in a sequence: 2^54 messages
@@ -42,8 +44,8 @@ func (q *Queue) laneOf(m *command.Message) int {
 	return highest - min(m.Priority(), highest)
 }
 
-// maxFirstSlot is the last slot at which a message begins a chunk. The arrays of a chunk reach up to
-// its last message, so a single message at its end would cost 8 KiB in each of them.
+// maxFirstSlot is the last slot at which a message begins a chunk, so that a short backlog needs
+// only one.
 const maxFirstSlot = 32
 
 // nextSequence returns the sequence of a new message in a lane.

@@ -2,7 +2,6 @@ package queue
 
 import (
 	"fmt"
-	"slices"
 
 	"warren/fsm/command"
 	"warren/fsm/internal/due"
@@ -34,14 +33,13 @@ type Dead struct {
 // own. Clients cannot declare it, and no policy applies to it.
 const ParkingName = "amq.parked"
 
-// life is what a chunk knows about the deadlines and retries of its messages. Slices are changed in
-// place, so a copy of the chunk needs its own.
+// life is what a chunk knows about the deadlines and retries of its messages.
 type life struct {
-	deadlines []int64 // by slot, in milliseconds since the Unix epoch; 0, or beyond the end: none
+	deadlines column[int64] // in milliseconds since the Unix epoch; 0: none
 	timer     *chunkTimer
-	tries     []Tries // by slot; beyond the end: none
-	waits     []int64 // by slot: what happens to a message that is set aside, and when; 0: it is not. See dying.go
-	parked    bitmap  // kept for an operator
+	tries     column[Tries]
+	waits     column[int64] // what happens to a message that is set aside, and when; 0: it is not. See dying.go
+	parked    bitmap        // kept for an operator
 }
 
 // Tries counts the earlier deliveries of a message.
@@ -50,66 +48,27 @@ type Tries struct {
 	Failed   uint32 // of those, the ones that count for the delivery limit
 }
 
-// own clones the slices for a copy of the chunk.
-func (l *life) own() {
-	l.deadlines = slices.Clone(l.deadlines)
-	l.tries = slices.Clone(l.tries)
-	l.waits = slices.Clone(l.waits)
-}
-
 // deadline returns when the message in a slot expires, 0 for never.
-func (l *life) deadline(slot int) int64 { return moment(l.deadlines, slot) }
-
-func (l *life) setDeadline(slot int, at int64) { setMoment(&l.deadlines, slot, at) }
-
-// moment returns the time of a slot, 0 for none.
-func moment(times []int64, slot int) int64 {
-	if slot < len(times) {
-		return times[slot]
-	}
-	return 0
-}
-
-func setMoment(times *[]int64, slot int, at int64) {
-	for len(*times) <= slot {
-		*times = append(*times, 0)
-	}
-	(*times)[slot] = at
-}
-
-// forget clears a slot.
-func (l *life) forget(slot int) {
-	if slot < len(l.deadlines) {
-		l.deadlines[slot] = 0
-	}
-	if slot < len(l.tries) {
-		l.tries[slot] = Tries{}
-	}
-	if slot < len(l.waits) {
-		l.waits[slot] = 0
-	}
-	l.parked.clear(slot)
-}
+func (l *life) deadline(slot int) int64 { return l.deadlines.at(slot) }
 
 // triesOf returns the tries of a slot.
-func (l *life) triesOf(slot int) Tries {
-	if slot < len(l.tries) {
-		return l.tries[slot]
-	}
-	return Tries{}
+func (l *life) triesOf(slot int) Tries { return l.tries.at(slot) }
+
+// The setters need a writable chunk.
+
+func (q *Queue) setDeadline(c *page, slot int, at int64) {
+	c.deadlines.set(&q.store.messages.times, slot, at)
+	q.reweigh(c)
 }
 
-// count counts a requeue of a slot.
-func (l *life) count(slot int, failed bool) Tries {
-	for len(l.tries) <= slot {
-		l.tries = append(l.tries, Tries{})
-	}
-	t := &l.tries[slot]
-	t.Acquired++
-	if failed {
-		t.Failed++
-	}
-	return *t
+func (q *Queue) setWait(c *page, slot int, wait int64) {
+	c.waits.set(&q.store.messages.times, slot, wait)
+	q.reweigh(c)
+}
+
+func (q *Queue) setTries(c *page, slot int, t Tries) {
+	c.tries.set(&q.store.messages.tries, slot, t)
+	q.reweigh(c)
 }
 
 // end stops the timer of a chunk that is no longer used.
@@ -135,13 +94,13 @@ func (t *chunkTimer) Due() (first int64, ok bool) {
 	}
 	c := t.q.messages.chunks[at]
 	ok = false
-	for slot, d := range c.deadlines {
-		if d != 0 && (c.readyBits.has(slot) || c.retries(slot)) && (!ok || d < first) {
+	for slot, d := range c.deadlines.all() {
+		if (!ok || d < first) && (c.readyBits.has(slot) || c.retries(slot)) {
 			first, ok = d, true
 		}
 	}
-	for _, w := range c.waits {
-		if at := w >> fateBits; w != 0 && (!ok || at < first) {
+	for _, w := range c.waits.all() {
+		if at := w >> fateBits; !ok || at < first {
 			first, ok = at, true
 		}
 	}
@@ -349,7 +308,7 @@ func (q *Queue) expireChunk(base uint64, b *meter.Meter) {
 // nextDue returns the first slot, from slot on, of a message that is due.
 func (c *chunk[T]) nextDue(slot int, now int64) int {
 	for slot = c.present.next(slot); slot < chunkSize; slot = c.present.next(slot + 1) {
-		w, d := moment(c.waits, slot), c.deadline(slot)
+		w, d := c.waits.at(slot), c.deadline(slot)
 		if w != 0 && w>>fateBits <= now || d != 0 && d <= now && (c.retries(slot) || c.readyBits.has(slot)) {
 			return slot
 		}
@@ -367,7 +326,7 @@ func (q *Queue) die(at, slot int, reason Reason, b *meter.Meter) {
 		return
 	}
 	chargeMessage(b, wholeSize(c, slot))
-	if moment(c.waits, slot) != 0 {
+	if c.waits.at(slot) != 0 {
 		q.removeDelayed(at, slot)
 		return
 	}
@@ -401,13 +360,13 @@ func (q *Queue) checkLife() error {
 		if at, ok := t.Due(); ok && (c.timer == nil || !c.timer.Awaits(at)) {
 			return fmt.Errorf("queue %q has no timer for a message at %d", q.Spec.Name, at)
 		}
-		for slot, d := range c.deadlines {
-			if d != 0 && !c.present.has(slot) {
+		for slot := range c.deadlines.all() {
+			if !c.present.has(slot) {
 				return fmt.Errorf("queue %q keeps the deadline of a removed message", q.Spec.Name)
 			}
 		}
-		for slot, w := range c.waits {
-			if w != 0 && (!c.present.has(slot) || c.readyBits.has(slot) || c.parked.has(slot)) {
+		for slot := range c.waits.all() {
+			if !c.present.has(slot) || c.readyBits.has(slot) || c.parked.has(slot) {
 				return fmt.Errorf("queue %q has set aside a message that is ready, parked or removed", q.Spec.Name)
 			}
 		}

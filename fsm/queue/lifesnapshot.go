@@ -9,14 +9,14 @@ const piece = 64 << 10
 // chunk has queue, position and count, then for each message the distance in slots and in
 // milliseconds.
 func Deadlines(queues []Contents, emit func([]byte)) {
-	eachPiece(queues, emit, func(c *page) int { return moments(c.deadlines) },
-		func(w *encoding.Writer, c *page, count int) { writeMoments(w, c.deadlines, count) })
+	eachPiece(queues, emit, func(c *page) int { return moments(&c.deadlines) },
+		func(w *encoding.Writer, c *page, count int) { writeMoments(w, &c.deadlines, count) })
 }
 
 // WriteWaits encodes until when requeued messages are set aside, in the format of Deadlines.
 func WriteWaits(queues []Contents, emit func([]byte)) {
-	eachPiece(queues, emit, func(c *page) int { return moments(c.waits) },
-		func(w *encoding.Writer, c *page, count int) { writeMoments(w, c.waits, count) })
+	eachPiece(queues, emit, func(c *page) int { return moments(&c.waits) },
+		func(w *encoding.Writer, c *page, count int) { writeMoments(w, &c.waits, count) })
 }
 
 // eachPiece encodes chunks with write, each after its queue and position. many returns how much a
@@ -42,22 +42,17 @@ func eachPiece(queues []Contents, emit func([]byte), many func(*page) int, write
 }
 
 // moments returns how many messages have a time.
-func moments(times []int64) (n int) {
-	for _, at := range times {
-		if at != 0 {
-			n++
-		}
+func moments(times *column[int64]) (n int) {
+	for range times.all() {
+		n++
 	}
 	return n
 }
 
-func writeMoments(w *encoding.Writer, times []int64, count int) {
+func writeMoments(w *encoding.Writer, times *column[int64], count int) {
 	w.Uint(uint64(count))
 	slot, before := -1, int64(0)
-	for s, d := range times {
-		if d == 0 {
-			continue
-		}
+	for s, d := range times.all() {
 		w.Uint(uint64(s - slot))
 		w.Uint(zigzag(d - before))
 		slot, before = s, d
@@ -70,7 +65,7 @@ func unzigzag(v uint64) int64 { return int64(v>>1) ^ -int64(v&1) }
 // Deadlines reads a piece of what Deadlines encoded.
 func (l *Loader) Deadlines(r *encoding.Reader) {
 	l.eachPiece(r, func(q *Queue, c *page) {
-		if c.deadlines != nil {
+		if c.deadlines.table != nil {
 			r.Fail("deadlines of a chunk come twice")
 			return
 		}
@@ -78,7 +73,7 @@ func (l *Loader) Deadlines(r *encoding.Reader) {
 			if c.deadline(slot) != 0 {
 				return false
 			}
-			c.setDeadline(slot, at)
+			q.setDeadline(c, slot, at)
 			if c.readyBits.has(slot) {
 				q.expect(c, at)
 			}
@@ -90,7 +85,7 @@ func (l *Loader) Deadlines(r *encoding.Reader) {
 // Waits reads a piece of what WriteWaits encoded.
 func (l *Loader) Waits(r *encoding.Reader) {
 	l.eachPiece(r, func(q *Queue, c *page) {
-		if c.waits != nil {
+		if c.waits.table != nil {
 			r.Fail("waits of a chunk come twice")
 			return
 		}
@@ -150,7 +145,7 @@ func (c *chunk[T]) isTried(slot int) bool { return c.triesOf(slot) != (Tries{}) 
 
 // tried returns the number of such messages.
 func (c *chunk[T]) tried() (n int) {
-	if len(c.tries) == 0 && c.parked.next(0) == chunkSize {
+	if c.tries.table == nil && c.parked.next(0) == chunkSize {
 		return 0
 	}
 	for slot := range chunkSize {
@@ -186,7 +181,7 @@ func writeTries(w *encoding.Writer, c *page, count int) {
 // Tries reads a piece of what WriteTries wrote.
 func (l *Loader) Tries(r *encoding.Reader) {
 	l.eachPiece(r, func(q *Queue, c *page) {
-		if c.tries != nil {
+		if c.tries.table != nil {
 			r.Fail("tries of a chunk come twice")
 			return
 		}
@@ -212,10 +207,7 @@ func (l *Loader) tries(r *encoding.Reader, q *Queue, c *page) {
 			r.Fail("tries are of no message")
 			return
 		}
-		for len(c.tries) <= slot {
-			c.tries = append(c.tries, Tries{})
-		}
-		c.tries[slot] = t
+		q.setTries(c, slot, t)
 		if parked {
 			q.unready(c, slot)
 			q.park(c, slot, uint64(bodySize(c, slot)))

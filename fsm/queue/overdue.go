@@ -57,7 +57,7 @@ func (ch *Channel) stamp(d delivery) {
 		ch.awaitGet(d, at)
 		return
 	}
-	c.held.add(ch, ch.Ordinal, int(c.unacked))
+	c.held.add(ch, ch.Ordinal)
 	if p := c.ackTimeout(); p > 0 && !c.timer.Awaits(at+p+ch.store.Unled) {
 		ch.store.Timers.Wake(&c.timer, c, c.ID, at+p+ch.store.Unled)
 	}
@@ -75,7 +75,7 @@ func (ch *Channel) mark(at int64) {
 func (ch *Channel) thin() {
 	kept := ch.marks[:0]
 	for i, m := range ch.marks {
-		end := ch.Ordinal
+		end := ch.Ordinal + 1
 		if i+1 < len(ch.marks) {
 			end = ch.marks[i+1].from
 		}
@@ -128,38 +128,65 @@ func (c *Consumer) Timeout() (ms int64, ok bool) {
 
 // ordinals are some deliveries of a channel, in order; some may be settled. The list makes it fast
 // to find the oldest one, because the channel may have many other deliveries.
-type ordinals []uint64
+type ordinals struct {
+	ranges  []ordinalRange
+	skipped int // so many at the front are known to be settled
+}
+
+type ordinalRange struct{ from, to uint64 } // both included
 
 // first returns the oldest unsettled delivery. There must be one.
 func (o *ordinals) first(ch *Channel) uint64 {
-	for !ch.keeps((*o)[0]) {
-		*o = (*o)[1:]
-	}
-	return (*o)[0]
-}
-
-func (ch *Channel) keeps(ordinal uint64) bool {
-	_, _, there := ch.deliveries.lookup(ordinal)
-	return there
-}
-
-// add appends a new delivery to a list of which about live are unsettled. It removes the settled ones
-// when they fill half of the list.
-func (o *ordinals) add(ch *Channel, ordinal uint64, live int) {
-	if len(*o) == cap(*o) {
-		if len(*o) >= 2*live {
-			*o = slices.DeleteFunc(*o, func(n uint64) bool { return !ch.keeps(n) })
+	for ; ; o.skipped++ {
+		if n, ok := o.ranges[o.skipped].first(ch); ok {
+			return n
 		}
-		*o = slices.Grow(*o, len(*o)/2+4)
 	}
-	*o = append(*o, ordinal)
 }
+
+func (r ordinalRange) first(ch *Channel) (uint64, bool) {
+	n, ok := ch.deliveries.next(r.from)
+	return n, ok && n <= r.to
+}
+
+// add appends a new delivery.
+func (o *ordinals) add(ch *Channel, ordinal uint64) {
+	if last := len(o.ranges) - 1; last >= o.skipped && o.ranges[last].to+1 == ordinal {
+		o.ranges[last].to++
+		return
+	}
+	if len(o.ranges) == cap(o.ranges) {
+		o.prune(ch)
+		o.ranges = slices.Grow(o.ranges, len(o.ranges)/2+4)
+	}
+	o.ranges = append(o.ranges, ordinalRange{ordinal, ordinal})
+}
+
+// prune removes the ranges that are settled.
+func (o *ordinals) prune(ch *Channel) {
+	o.ranges = slices.DeleteFunc(o.ranges, func(r ordinalRange) bool { _, ok := r.first(ch); return !ok })
+	o.skipped = 0
+}
+
+// shrink releases memory if only so many deliveries are unsettled.
+func (o *ordinals) shrink(ch *Channel, live int) {
+	if oversized(cap(o.ranges), live) {
+		o.prune(ch)
+		o.ranges = slices.Clone(o.ranges)
+	}
+}
+
+// oversized reports whether to copy a list that needs at most one element for each live delivery.
+func oversized(capacity, live int) bool { return capacity > 64+4*live }
 
 // Group implements due.Member.
 func (c *Consumer) Group() string { return c.Queue.Spec.VHost }
 
 // Due implements due.Timed.
 func (c *Consumer) Due() (int64, bool) {
+	if c.mayResume() {
+		return 0, true
+	}
 	at, ok := c.deadline()
 	return max(at, c.Channel.NotBefore), ok
 }
@@ -214,6 +241,7 @@ func (ch *Channel) revoke(ordinal uint64, b *meter.Meter) {
 	ch.revoked.add(&ch.store.revoked, ordinal, struct{}{})
 	chargeMessage(b, 0)
 	ch.settle(d, command.Requeue, lost)
+	ch.settled()
 }
 
 // Revoked reports whether a delivery between two ordinals was revoked, and the client has not
@@ -282,7 +310,7 @@ func (ch *Channel) addGet(q *Queue, ordinal uint64) {
 		q.getters[ch] = g
 		g.await()
 	}
-	g.held.add(ch, ordinal, g.count)
+	g.held.add(ch, ordinal)
 	g.count++
 	ch.gets++
 }
@@ -291,7 +319,9 @@ func (ch *Channel) addGet(q *Queue, ordinal uint64) {
 func (ch *Channel) removeGet(q *Queue) {
 	ch.gets--
 	if g := q.getters[ch]; g != nil { // else the queue is deleted
-		if g.count--; g.count == 0 {
+		g.count--
+		g.held.shrink(ch, g.count)
+		if g.count == 0 {
 			g.timer.Remove()
 			shrink.Delete(&q.getters, &q.gettersPeak, ch)
 		}

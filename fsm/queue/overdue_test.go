@@ -180,7 +180,7 @@ func TestOverdueAmongMany(t *testing.T) {
 		push(bulk, 1000)
 		ch.Settle(0, ch.Ordinal-10, command.Ack)
 	}
-	if n := cap(bulkConsumer.held); n > 2*between {
+	if n := cap(bulkConsumer.held.ranges); n > 2*between {
 		t.Errorf("the list of a consumer that holds %d has room for %d", bulkConsumer.unacked, n)
 	}
 }

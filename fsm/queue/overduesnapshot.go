@@ -73,7 +73,7 @@ func (v *Ledger) usedMarks(has func(*Queue) bool) (used []mark) {
 	i, last := 0, -1
 	for _, c := range v.chunks {
 		c.each(func(slot int) {
-			if !has(c.values[slot].queue) {
+			if !has(c.at(slot).queue) {
 				return
 			}
 			n := c.base + uint64(slot)

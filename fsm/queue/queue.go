@@ -81,7 +81,6 @@ type Queue struct {
 	timer    due.Item  // in store.Timers
 	died     lastDeath
 	handed   lastHandout
-	planned  uint64 // see BeginsChunk; not state
 
 	consumersPeak, gettersPeak shrink.Peak
 }
@@ -175,8 +174,7 @@ func (q *Queue) Push(m *command.Message, ttl int64) {
 		return
 	}
 	l := &q.lanes[q.laneOf(m)]
-	c, slot := q.messages.add(&q.store.messages, q.nextSequence(l), m)
-	q.added(c, m)
+	c, slot := q.add(q.nextSequence(l), m)
 	q.Published++
 	if at := q.deliveryTime(m); at > q.store.now {
 		q.postpone(c, slot, uint64(len(m.Body)), at)
@@ -193,7 +191,7 @@ func (q *Queue) Push(m *command.Message, ttl int64) {
 	}
 	if ttl >= 0 {
 		at := q.store.now + ttl
-		c.setDeadline(slot, at)
+		q.setDeadline(c, slot, at)
 		q.expect(c, at)
 	}
 	if q.over() {
@@ -296,8 +294,7 @@ func (q *Queue) takeOut(at, slot int) {
 // remove removes the message at a place and returns the size of its body.
 func (q *Queue) remove(at, slot int) int {
 	c := q.messages.writable(&q.store.messages, at)
-	size := bodySize(c, slot)
-	q.count(c, q.weighSlot(c, slot, c.live == 1), -1)
+	size := c.sizes.at(slot)
 	if m := c.at(slot); m != nil {
 		c.bytes -= cost(m)
 		q.store.resident -= cost(m)
@@ -307,8 +304,10 @@ func (q *Queue) remove(at, slot int) int {
 		}
 	}
 	q.left(c.base + uint64(slot))
-	q.messages.remove(&q.store.messages, at, slot)
-	return size
+	q.messages.erase(&q.store.messages, c, slot)
+	q.count(c, size, -1)
+	q.messages.tidy(&q.store.messages, at)
+	return int(size.body)
 }
 
 // unackHead makes the first ready message unacknowledged.
@@ -370,7 +369,11 @@ func (q *Queue) requeue(at, slot int, why cause) {
 	delay := int64(0)
 	if why != unsent {
 		q.Requeued++
-		tries := c.count(slot, why != lost)
+		tries := c.triesOf(slot)
+		if tries.Acquired++; why != lost {
+			tries.Failed++
+		}
+		q.setTries(c, slot, tries)
 		if limit := q.settings.DeliveryLimit; limit >= 0 && why != lost && int64(tries.Failed) > limit {
 			q.overLimit(at, slot)
 			return
@@ -440,14 +443,14 @@ func (q *Queue) Purge(from uint64, ends []uint64) (next uint64, done bool) {
 // PurgeReady removes ready messages until the meter is spent, and reports whether none is left.
 func (q *Queue) PurgeReady() bool {
 	for q.ready > 0 && !q.store.Meter.Spent() {
-		q.store.Meter.Charge(meter.Step, 4)
+		q.store.Meter.Charge(meter.Step, 5)
 		q.removeReady(q.head())
 	}
 	return q.ready == 0
 }
 
 func (q *Queue) purge(n uint64) {
-	q.store.Meter.Charge(meter.Step, 4)
+	q.store.Meter.Charge(meter.Step, 5)
 	at, slot, _ := q.messages.lookup(n)
 	switch c := q.messages.chunks[at]; {
 	case c.readyBits.has(slot):
@@ -494,15 +497,13 @@ func (q *Queue) Delete() int {
 	return n
 }
 
-// reuse returns a chunk of a deleted queue to the pool. It clears only chunks that the pool will
-// keep, because clearing millions of messages takes long.
+// reuse returns a chunk of a deleted queue to the pool.
 func (q *Queue) reuse(c *page) {
 	p := &q.store.messages
 	q.hold(c.weight, -1)
 	q.store.resident -= c.bytes
 	q.store.unsaved -= c.unsaved
 	if c.generation == p.generation && len(p.free) < maxFree {
-		clear(c.values)
 		c.live, c.ready = 0, 0
 		c.present, c.readyBits, c.redelivered = bitmap{}, bitmap{}, bitmap{}
 	}

@@ -18,7 +18,7 @@ func (ch *Channel) receive(from, to uint64) {
 		at, slot, _ := s.lookup(n)
 		c := s.writable(&ch.store.deliveries, at)
 		c.redelivered.set(slot)
-		if !c.values[slot].queue.deleted {
+		if !c.at(slot).queue.deleted {
 			ch.store.Meter.Charge(meter.Step, 1)
 		}
 	}
@@ -62,7 +62,7 @@ func WriteReceipts(all []Ledger, has func(*Queue) bool, emit func([]byte)) {
 		var before uint64
 		for _, c := range v.chunks {
 			for slot := c.redelivered.next(0); slot < chunkSize; slot = c.redelivered.next(slot + 1) {
-				if n := c.base + uint64(slot); has(c.values[slot].queue) {
+				if n := c.base + uint64(slot); has(c.at(slot).queue) {
 					w.Uint(n - before)
 					before = n
 				}

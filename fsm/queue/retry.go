@@ -74,9 +74,14 @@ type timeHeader struct {
 	at      int64
 }
 
+// mayPostpone reports whether a new message can have a delivery time.
+func (q *Queue) mayPostpone(properties []byte) bool {
+	return q.quorum && wire.Present(properties)&wire.FlagHeaders != 0
+}
+
 // deliveryTime returns the time before which the queue must not deliver a new message, 0 for none.
 func (q *Queue) deliveryTime(m *command.Message) int64 {
-	if !q.quorum || wire.Present(m.Properties)&wire.FlagHeaders == 0 {
+	if !q.mayPostpone(m.Properties) {
 		return 0
 	}
 	last := &q.store.timed
@@ -93,7 +98,7 @@ func (q *Queue) deliveryTime(m *command.Message) int64 {
 }
 
 // retries reports whether the message of a slot waits for a retry.
-func (l *life) retries(slot int) bool { return moment(l.waits, slot) != 0 && l.fate(slot) == "" }
+func (l *life) retries(slot int) bool { return l.waits.at(slot) != 0 && l.fate(slot) == "" }
 
 // postpone sets a message aside until a time: see setAside.
 func (q *Queue) postpone(c *page, slot int, size uint64, until int64) {
@@ -103,7 +108,7 @@ func (q *Queue) postpone(c *page, slot int, size uint64, until int64) {
 // retry makes a message ready that was set aside.
 func (q *Queue) retry(at, slot int) {
 	c := q.messages.writable(&q.store.messages, at)
-	c.waits[slot] = 0
+	q.setWait(c, slot, 0)
 	size := uint64(bodySize(c, slot))
 	q.delayed--
 	q.delayedB -= size

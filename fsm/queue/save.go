@@ -104,7 +104,7 @@ func (s *saver) plan() error {
 func (s *saver) newBytes() int {
 	n := 0
 	for slot := s.c.present.next(s.c.stored); slot < chunkSize; slot = s.c.present.next(slot + 1) {
-		n += int(cost(s.c.values[slot]))
+		n += int(cost(s.c.at(slot)))
 	}
 	return n
 }
@@ -172,14 +172,12 @@ func (s *saver) gather(from, to int) ([]*command.Message, error) {
 
 // Flags of a chunk in a snapshot.
 const (
-	flagAll         = 1 << 0 // all slots hold messages: no bitmap of them
-	flagNone        = 1 << 1 // no message was delivered before: no bitmap of them
-	flagEqualBodies = 1 << 2 // all bodies have one size
-	flagEqualHeads  = 1 << 3 // all messages have one size without their bodies
+	flagAll   = 1 << 0 // all slots hold messages: no bitmap of them
+	flagNone  = 1 << 1 // no message was delivered before: no bitmap of them
+	flagEqual = 1 << 2 // all messages have the first size
 )
 
 func writePage(w *encoding.Writer, c *page, parts []part) {
-	bodies, heads := measure(c, chunkSize, bodySize), measure(c, chunkSize, headSize)
 	var flags byte
 	if c.live == chunkSize {
 		flags |= flagAll
@@ -187,11 +185,8 @@ func writePage(w *encoding.Writer, c *page, parts []part) {
 	if c.redelivered == (bitmap{}) {
 		flags |= flagNone
 	}
-	if bodies.each == nil {
-		flags |= flagEqualBodies
-	}
-	if heads.each == nil {
-		flags |= flagEqualHeads
+	if c.sizes.low.table == nil && c.sizes.high.table == nil {
+		flags |= flagEqual
 	}
 	w.Byte(flags)
 	if flags&flagAll == 0 {
@@ -200,8 +195,10 @@ func writePage(w *encoding.Writer, c *page, parts []part) {
 	if flags&flagNone == 0 {
 		writeBitmap(w, &c.redelivered)
 	}
-	bodies.write(w, c)
-	heads.write(w, c)
+	c.sizes.first.write(w)
+	if flags&flagEqual == 0 {
+		c.each(func(slot int) { c.sizes.at(slot).write(w) })
+	}
 	w.Uint(uint64(len(parts)))
 	end := 0
 	for i := range parts {
@@ -211,24 +208,6 @@ func writePage(w *encoding.Writer, c *page, parts []part) {
 		w.Uint(uint64(p.count))
 		end = p.to
 	}
-}
-
-func (s *sizes) write(w *encoding.Writer, c *page) {
-	if s.each == nil {
-		w.Uint(uint64(s.all))
-		return
-	}
-	c.each(func(slot int) { w.Uint(uint64(s.at(slot))) })
-}
-
-func readSizes(r *encoding.Reader, c *page, equal bool) (s sizes) {
-	const maxSize = 1<<31 - 1
-	if equal {
-		return sizes{all: uint32(r.Bounded(maxSize))}
-	}
-	s.each = make([]uint32, c.present.end())
-	c.each(func(slot int) { s.each[slot] = uint32(r.Bounded(maxSize)) })
-	return s
 }
 
 func writeBitmap(w *encoding.Writer, b *bitmap) {
@@ -283,7 +262,7 @@ func (l *Loader) page(r *encoding.Reader, next func() (command.Record, error)) *
 	c := &page{generation: l.store.messages.generation}
 	l.store.versions++ // a chunk that replaces a deleted one has no records and version 0
 	c.version = l.store.versions
-	flags := r.Flags(flagAll | flagNone | flagEqualBodies | flagEqualHeads)
+	flags := r.Flags(flagAll | flagNone | flagEqual)
 	if flags&flagAll == 0 {
 		c.present = readBitmap(r)
 	} else {
@@ -295,8 +274,10 @@ func (l *Loader) page(r *encoding.Reader, next func() (command.Record, error)) *
 	c.readyBits = c.present
 	c.live = c.present.count()
 	c.ready = c.live
-	c.bodies = readSizes(r, c, flags&flagEqualBodies != 0)
-	c.heads = readSizes(r, c, flags&flagEqualHeads != 0)
+	c.sizes.first = readSize(r)
+	if flags&flagEqual == 0 {
+		c.each(func(slot int) { c.sizes.set(&l.store.messages.sizes, slot, readSize(r)) })
+	}
 	covered := 0
 	for n := r.Bounded(chunkSize); n > 0 && r.Err() == nil; n-- {
 		p := part{from: c.stored + int(r.Bounded(chunkSize))}
@@ -342,10 +323,11 @@ func (q *Queue) enter(c *page) {
 	}
 	q.messages.chunks = append(q.messages.chunks, c)
 	q.messages.count += c.live
-	q.count(c, q.weighChunk(c), 1)
+	c.weight, c.heads = q.weighChunk(c)
+	q.hold(c.weight, 1)
 	q.laneAt(c.base).ready += c.live
 	q.ready += c.live
-	c.each(func(slot int) { q.bytes += uint64(c.bodies.at(slot)) })
+	c.each(func(slot int) { q.bytes += uint64(bodySize(c, slot)) })
 }
 
 // Stored takes over what a snapshot stored: from now on those messages can leave memory. Age must
@@ -393,7 +375,7 @@ func (q *Queue) stored(ch *Change) bool {
 	s.unsaved -= c.unsaved
 	c.unsaved = 0
 	for slot := c.present.next(c.stored); slot < chunkSize; slot = c.present.next(slot + 1) {
-		c.unsaved += recorded(c.values[slot])
+		c.unsaved += recorded(c.at(slot))
 	}
 	s.unsaved += c.unsaved
 	if c.bytes > 0 {

@@ -58,6 +58,7 @@ func (v Contents) Write(w *encoding.Writer, records command.Records) {
 	var before uint64
 	var away peeker
 	for _, c := range v.chunks {
+		first := c.present.next(0)
 		c.each(func(slot int) {
 			m, err := away.message(records, c, slot)
 			if err != nil {
@@ -68,6 +69,9 @@ func (v Contents) Write(w *encoding.Writer, records command.Records) {
 			w.Uint(n - before)
 			before = n
 			w.Flags(c.redelivered.has(slot))
+			if slot == first {
+				c.sizes.first.write(w)
+			}
 			w.String(m.Exchange)
 			w.Bytes(m.Key)
 			w.Bytes(m.Properties)
@@ -232,7 +236,7 @@ func (ch *Channel) WriteConsumers(w, lines *encoding.Writer) {
 		w.Uint(c.Delivered)
 		w.Uint(c.ByteLimit)
 		w.Uint(c.Bytes)
-		w.Flags(c.gone, c.expired, c.throttled)
+		w.Flags(c.gone, c.expired, c.throttled != nil)
 		if c.waiting && c.prev == nil {
 			for ; c != nil; c = c.next {
 				lines.Uint(c.ID)
@@ -252,7 +256,6 @@ func (l *Loader) Consumers(r *encoding.Reader, ch *Channel) {
 		c.ByteLimit, c.Bytes = r.Uint(), r.Uint()
 		flags := r.Flags(flagGone | flagExpired | flagThrottled)
 		c.gone, c.expired = flags&flagGone != 0, flags&flagExpired != 0
-		c.throttled = flags&flagThrottled != 0
 		c.own = ownTimeout(&c.Spec)
 		switch {
 		case r.Err() != nil:
@@ -263,11 +266,18 @@ func (l *Loader) Consumers(r *encoding.Reader, ch *Channel) {
 		case c.expired && !c.gone:
 			r.Fail("consumer %d has expired, but is not gone", c.ID)
 			return
+		case c.gone && flags&flagThrottled != 0:
+			r.Fail("consumer %d is gone, but throttled", c.ID)
+			return
 		case !c.gone && ch.tags[c.Spec.Tag] != nil:
 			r.Fail("two consumers of a channel have the tag %q", c.Spec.Tag)
 			return
 		case !c.gone:
 			ch.tags[c.Spec.Tag] = c
+		}
+		if flags&flagThrottled != 0 {
+			c.throttle()
+			l.store.Timers.Wake(&c.timer, c, c.ID, 0)
 		}
 		l.consumers[c.ID] = c
 		l.joining = append(l.joining, c)
@@ -319,17 +329,20 @@ func (l *Loader) Messages(r *encoding.Reader, q *Queue) {
 			return
 		}
 		flags := r.Flags(flagAgain)
+		var first size
+		if !q.messages.inUse(n) {
+			first = readSize(r)
+		}
 		m := l.message(r)
 		if r.Err() != nil {
 			return
 		}
-		c, slot := q.messages.add(&l.store.messages, n, m)
+		c, slot := q.addAfter(first, n, m)
 		c.readyBits.set(slot)
 		c.ready++
 		if flags&flagAgain != 0 {
 			c.redelivered.set(slot)
 		}
-		q.added(c, m)
 		q.laneAt(n).ready++
 		q.ready++
 		q.bytes += uint64(len(m.Body))
@@ -364,7 +377,7 @@ func (v Ledger) Write(w *encoding.Writer, has func(*Queue) bool) {
 	var before uint64
 	for _, c := range v.chunks {
 		c.each(func(slot int) {
-			d := &c.values[slot] // deliveries are never away
+			d := c.at(slot)
 			if !has(d.queue) {
 				return
 			}
@@ -404,11 +417,12 @@ func (l *Loader) Deliveries(r *encoding.Reader, ch *Channel) {
 		}
 		q.unack(at, slot)
 		ch.deliveries.add(&l.store.deliveries, n, delivery{queue: q, sequence: sequence, consumer: c})
+		ch.reweigh()
 		if c == nil {
 			ch.addGet(q, n)
 			continue
 		}
-		c.held.add(ch, n, int(c.unacked))
+		c.held.add(ch, n)
 		c.unacked++
 		ch.unacked++
 	}

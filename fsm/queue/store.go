@@ -51,6 +51,8 @@ type Store struct {
 	timed     timeHeader
 	rejecting int // queues that reject messages when they are full
 
+	throttled []*throttledSet // sorted by vhost
+
 	unchosen []*Queue // that need a new active consumer
 	grown    []*Queue // streams: see TakeGrown
 	dirty    []*Queue // may have both ready messages and willing consumers
@@ -130,6 +132,7 @@ func (s *Store) Assign(sink Sink) {
 		}
 	}
 	s.dirty = s.dirty[:0]
+	s.awaitRoom()
 }
 
 // Freeze has chunks copied before their next change, so that captures can share them. Capture

@@ -96,8 +96,15 @@ const largeBacklog = 32 << 20
 // its disk into its memory, and no alarm slows them down.
 func (a *Account) Congested() bool { return a.pool.Congested && a.Messages > largeBacklog }
 
-// MayHoldMore reports whether clients may hold more unacknowledged messages.
-func (a *Account) MayHoldMore() bool { return a.Unacked < a.defaults[limit.Unacked] }
+// minUnacked is the number of deliveries that need no room in the index.
+const minUnacked = 1000
+
+// MayHoldMore reports whether clients may hold more unacknowledged messages. Their deliveries may
+// exceed the limit of the index by a quarter, so that consumers can drain a full vhost.
+func (a *Account) MayHoldMore() bool {
+	return a.Unacked < a.defaults[limit.Unacked] &&
+		(a.Unacked < minUnacked || a.Index-a.Index/5 < a.index().lower(a.memoryShare(a.Index)).Limit)
+}
 
 // nearlyFull leaves a tenth for publishes that are on their way.
 func (g Gauge) nearlyFull() bool { return g.Used >= g.Limit-g.Limit/10 }

@@ -7,7 +7,7 @@ import "warren/protocol/wire"
 // fsm.Version.
 const (
 	Queue    = 1024
-	Lane     = 24 // each priority of a queue
+	Lane     = 32 // each priority of a queue
 	Exchange = 576
 	Binding  = 448
 	// TrieNode is a level of a topic pattern, or a field of a headers binding.
@@ -23,6 +23,11 @@ const (
 
 	// Chunk indexes up to 1,024 messages of a queue. It stays in memory while they are on disk.
 	Chunk = 1024
+	// Part locates a record on disk. Messages count a byte for each BytesPerIndexByte of their size,
+	// and one Part each at most.
+	Part, BytesPerIndexByte = 64, 1024
+	// Delivery is what an unacknowledged message keeps in lists, besides the chunks of its channel.
+	Delivery = 16
 	// Run indexes up to 1 MiB of a stream.
 	Run = 384
 	// Entry is the time of a delayed message, or the place of a retained one.

@@ -12,12 +12,14 @@ import (
 // that the log entry is damaged.
 func (v *VHost) commit(epoch uint64, c *command.Commit, r *command.Result) error {
 	t := transaction{planner: v.planner(nil), epoch: epoch}
+	t.several = true
 	t.grow(c.Commands)
 	refused, err := t.planAll(c.Commands)
 	if !t.finish() && refused == nil {
 		refused = v.tooCostly("the transaction")
 	}
 	if refused == nil && err == nil {
+		t.total.Index += t.index
 		if short := v.admit(t.total); short != quota.None {
 			refused = command.RefuseLimit(command.PreconditionFailed, "the messages of the transaction do not fit: %s", v.Account.Describe(short))
 		}
@@ -42,16 +44,10 @@ type transaction struct {
 	epoch uint64
 	plans []plan // of its publishes, in order
 
-	total   quota.Load
-	indexed map[queueLane]bool // for which total has a new chunk
+	total quota.Load
 
 	loads  map[*queue.Queue]load // what it puts in queues that reject messages when they are full
 	values map[cachedValue]bool  // that exchanges will know by the transaction itself
-}
-
-type queueLane struct {
-	queue    *queue.Queue
-	priority int
 }
 
 type load struct {
@@ -124,24 +120,13 @@ func (t *transaction) planPublish(c *command.Publish) *command.Error {
 	return nil
 }
 
-// addLoad adds the copies of a publish to the total. Later messages of the transaction share the
-// chunk that the first one opens.
+// addLoad adds the copies of a publish to the total.
 func (t *transaction) addLoad(c *command.Publish, to *plan) {
 	m := t.published(c)
 	l := copies(&m, len(to.queues)+len(to.recent)+hiddenCopies(c, to))
 	l.Index = int64(len(to.recent)+hiddenCopies(c, to)) * quota.Entry
-	priority := m.Priority()
 	for _, q := range to.queues {
-		growth, lane := q.IndexGrowth(&m), queueLane{q, priority}
-		if growth == 0 || t.indexed[lane] {
-			continue
-		}
-		if t.indexed == nil {
-			t.indexed = make(map[queueLane]bool)
-		}
-		t.indexed[lane] = true
-		t.work.Charge(4*meter.Step, 1)
-		l.Index += growth
+		l.Index += q.IndexShare(&m)
 	}
 	t.total.Add(l)
 }

@@ -64,7 +64,11 @@ func (v *VHost) get(epoch uint64, c *command.Get, r *command.Result) *command.Er
 		return nil
 	}
 	if !c.NoAck && q.Ready() > 0 && !v.Account.MayHoldMore() {
-		return v.Limits.Exceeded(limit.Unacked, "basic.get in vhost '"+v.Name+"'")
+		full := limit.Unacked
+		if v.Account.Unacked < v.Limits[full] {
+			full = limit.IndexMemory
+		}
+		return v.Limits.Exceeded(full, "basic.get in vhost '"+v.Name+"'")
 	}
 	for q.DropStale() {
 		if v.Meter.Spent() {

@@ -32,6 +32,9 @@ type planner struct {
 	later  meter.Cost     // the part of work that arises only when the plans are carried out
 	queues []*queue.Queue // of all its plans
 	number uint64         // unique in this process; 0 until reserveIndex needs it
+
+	several bool  // it plans several messages
+	index   int64 // sum of queue.IndexStart, if it does
 }
 
 // planner begins an atomic command. Its plans use the memory of scratch.
@@ -117,7 +120,7 @@ func (p *planner) route(m *topology.Message, values int) plan {
 	for _, name := range p.names {
 		q := p.VHost.queues[name]
 		p.queues = append(p.queues, q)
-		if len(p.queues) > fewCopies {
+		if len(p.queues) > fewCopies || p.several {
 			p.reserveIndex(q, m.Properties)
 		}
 		if q.Dedup() != nil {
@@ -138,18 +141,19 @@ func (p *planner) route(m *topology.Message, values int) plan {
 // fewCopies is the number of copies whose chunks cost nothing: the store keeps as many for reuse.
 const fewCopies = 64
 
-// reserveIndex counts the chunk that a copy begins in an empty queue. It costs more than the copy
-// itself. Consecutive messages of one command share it.
+// reserveIndex counts the chunk that a copy begins or changes. It costs more than the copy itself.
+// The messages of one command share it.
 func (p *planner) reserveIndex(q *queue.Queue, properties []byte) {
 	if p.number == 0 {
 		p.planners++
 		p.number = p.planners
 	}
-	if q.BeginsChunk(p.number, &command.Message{Properties: properties}) {
-		p.reserve(meter.Chunk, 1)
-		if q.Dedup() != nil {
-			p.reserve(meter.Chunk, 1)
-		}
+	if !q.FirstOfPlan(p.number, properties) {
+		return
+	}
+	p.index += q.IndexStart()
+	if len(p.queues) > fewCopies {
+		p.reserve(q.ChunkCost(properties, p.several), 1)
 	}
 }
 

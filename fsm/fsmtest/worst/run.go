@@ -190,8 +190,7 @@ func (r *runner) weigh() {
 	r.apply(command.AppendToBatch(command.AppendToBatch(r.newBatch(), last), commit))
 	r.snapshot()
 	all := r.m.Totals()
-	r.counted = r.m.CountedMemory() + quota.Copy*int64(all.Ready+all.Unacked+all.Parked+all.Retrying+all.Delayed) +
-		quota.Channel*int64(all.Channels+all.Connections) // nodes count these
+	r.counted = r.m.CountedMemory() + quota.Channel*int64(all.Channels+all.Connections) // nodes count these
 	r.out = fsm.Output{}
 	with := liveHeap()
 	r.m = nil

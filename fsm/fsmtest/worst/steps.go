@@ -178,7 +178,9 @@ func (s *step) channel() command.Channel {
 	return command.Channel{Conn: 1 + uint64(s.number("conn", "0", "{i}")), Number: 1 + uint16(s.number("channel", "0", "{i}")%2047)}
 }
 
-func (s *step) body() []byte { return make([]byte, 1+s.size("body.bytes", maxBody)) }
+func (s *step) body() []byte {
+	return make([]byte, 1+s.size("body.bytes", maxBody)+s.i%(1+s.size("body.spread", 255)))
+}
 
 var words = []string{"a", "#", "*", "{i}", "q{i}", "{j}", "q{j}", "{bit}", "#.a", "#.{bit}", ""}
 
@@ -267,10 +269,10 @@ func (s *step) declare() *command.QueueDeclare {
 	return &command.QueueDeclare{
 		VHost: vhost, Conn: s.channel().Conn, Name: s.queue(),
 		Durable: life == "durable", Exclusive: life == "exclusive", AutoDelete: life == "auto-delete",
-		Args: s.table("x-queue-type=stream|quorum", "x-message-ttl=0|10|{i}", "x-expires=10", "x-max-length=0|1|100", "x-max-priority=255",
+		Args: s.table("x-queue-type=stream|quorum", "x-message-ttl=0|10|{i}|1000000000", "x-expires=10", "x-max-length=0|1|100", "x-max-priority=255",
 			"x-dead-letter-exchange="+exchanges, "x-dead-letter-routing-key=q0|q{i+1}", "x-dead-letter-strategy=at-least-once",
 			"x-overflow=reject-publish|reject-publish-dlx", "x-single-active-consumer=true", "x-delivery-limit=0|5",
-			"x-message-deduplication=true", "x-delayed-retry-type=all", "x-delayed-retry-min=10", "x-consumer-timeout=10|{i+1}", "x-yields-to=q{i+1}"),
+			"x-message-deduplication=true", "x-delayed-retry-type=all", "x-delayed-retry-min=10|1000000000", "x-consumer-timeout=10|{i+1}", "x-yields-to=q{i+1}"),
 	}
 }
 
@@ -299,7 +301,7 @@ func (s *step) binding() command.Binding {
 func (s *step) publish() *command.Publish {
 	p := wire.Properties{
 		Headers:  s.table("x-delay=10|{i+1}", "x-deduplication-header=a|a{i}", "x-stream-filter-value=a{i}"),
-		Priority: uint8(s.number("priority", "0", "{i}")), Expiration: s.text(s.choice("expiration", "", "0", "10", "{i}"), 0),
+		Priority: uint8(s.number("priority", "0", "{i}")), Expiration: s.text(s.choice("expiration", "", "0", "10", "{i}", "1000000000"), 0),
 		Present: wire.FlagPriority,
 	}
 	if len(p.Headers) > 0 {

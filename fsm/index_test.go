@@ -1,0 +1,242 @@
+package fsm_test
+
+import (
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+
+	"warren/fsm"
+	"warren/fsm/command"
+	"warren/fsm/fsmtest"
+	"warren/protocol/wire"
+)
+
+// A diskFeed is a feed whose snapshots move messages to a disk.
+type diskFeed struct {
+	*feed
+	records *fsmtest.Records
+}
+
+func newDiskFeed(t *testing.T) diskFeed {
+	f := diskFeed{&feed{tb: t}, new(fsmtest.Records)}
+	f.m = fsm.New(f.records)
+	f.apply(command.AppendToBatch(command.NewBatch(nil, 0, 0), &command.EpochOpen{Node: "n", Name: "n", Nonce: 1}))
+	f.epoch = f.index
+	return f
+}
+
+func (f diskFeed) snapshot() {
+	s := f.m.Capture()
+	defer s.Release()
+	if err := s.Save(&fsmtest.Saved{Records: f.records}); err != nil {
+		f.tb.Fatal(err)
+	}
+	for !f.m.Stored(s) {
+	}
+	f.m.Evict()
+}
+
+// weigh returns the heap of the machine with all messages on disk, and ends the machine.
+func (f diskFeed) weigh() int64 {
+	f.do(publishing("nowhere", 0)) // the machine refers to the entry of the last publish
+	f.snapshot()
+	f.out = fsm.Output{}
+	with := heap()
+	f.m = nil
+	without := heap()
+	runtime.KeepAlive(f.records)
+	return with - without
+}
+
+// toAll returns a message for amq.fanout. Its size depends on i.
+func toAll(i int) command.Command {
+	p := publishing("", i%7)
+	p.Exchange = []byte("amq.fanout")
+	return p
+}
+
+// keepOneIn settles the worker's deliveries from an ordinal on, except one in so many.
+func (f *feed) keepOneIn(step, from, count int, d command.Disposition) {
+	f.many(count/step, func(i int) command.Command {
+		first := uint64(from + i*step)
+		return &command.Settle{Channel: worker, From: first + 1, To: first + uint64(step) - 1, Disposition: d}
+	})
+}
+
+// TestCountedIndex compares the counted memory of backlogs with their heap.
+func TestCountedIndex(t *testing.T) {
+	const n = 100 << 10
+	fill := func(f diskFeed, queues, messages int, args wire.Table) {
+		f.fanOut("amq.fanout", queues, args)
+		f.many(messages, toAll)
+	}
+	finish := func(f diskFeed) {
+		for f.out.AnyDue && f.out.Due <= f.m.Now() {
+			f.at(f.m.Now())
+		}
+	}
+	hold := func(f diskFeed, queues int) {
+		for i := range queues {
+			f.do(consume(fmt.Sprint("to", i)))
+		}
+		finish(f)
+	}
+	for name, build := range map[string]func(f diskFeed){
+		"differing sizes":    func(f diskFeed) { fill(f, 6, n, nil) },
+		"fan-out with a TTL": func(f diskFeed) { fill(f, 500, 600, ttl(1e9)) },
+		"deliveries":         func(f diskFeed) { fill(f, 1, n, nil); hold(f, 1) },
+		"one in 1,024 is unacknowledged": func(f diskFeed) {
+			fill(f, 2, n, ttl(1e9))
+			f.snapshot()
+			hold(f, 2)
+			f.keepOneIn(1024, 1, 2*n, command.Ack)
+		},
+		"requeued": func(f diskFeed) {
+			fill(f, 1, n, wire.Table{
+				{Name: "x-queue-type", Value: "quorum"}, {Name: "x-delayed-retry-type", Value: "all"}, {Name: "x-delayed-retry-min", Value: int32(1e9)},
+			})
+			hold(f, 1)
+			f.do(settleAll(command.Requeue))
+		},
+		"one delivery after many": func(f diskFeed) {
+			fill(f, 1000, 200, nil)
+			for i := range 1000 {
+				c := consume(fmt.Sprint("to", i))
+				c.Conn = uint64(i + 1)
+				f.do(c)
+				f.do(&command.Settle{Channel: c.Channel, To: 199})
+			}
+		},
+		"consumers took turns": func(f diskFeed) {
+			f.fanOut("amq.fanout", 100, nil)
+			hold(f, 100)
+			f.many(n/100, toAll)
+			finish(f)
+			f.keepOneIn(1024, 1, n, command.Ack)
+		},
+		"one in 1,024 deduplication values": func(f diskFeed) {
+			f.fanOut("amq.fanout", 1, wire.Table{{Name: "x-message-deduplication", Value: true}})
+			f.many(n, func(i int) command.Command {
+				p := publishing("to0", 0)
+				p.Properties = headers("x-deduplication-header", int32(i))
+				return p
+			})
+			hold(f, 1)
+			f.keepOneIn(1024, 1, n, command.Ack)
+		},
+		"delayed": func(f diskFeed) {
+			f.many(n/2, func(i int) command.Command {
+				p := publishing("q", i%7)
+				p.Properties = headers("x-delay", int32(1000+i))
+				return p
+			})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newDiskFeed(t)
+			build(f)
+			finish(f)
+			counted := f.m.CountedMemory()
+			used := f.weigh()
+			t.Logf("%d KiB count as %d", used>>10, counted>>10)
+			const spare = 1 << 20 // the machine keeps so much for reuse
+			if used > counted+counted/4+spare || counted > 2*used {
+				t.Error("the count is wrong")
+			}
+		})
+	}
+}
+
+// TestIndexLimitHolds fans out tiny messages with a TTL until the index is full.
+func TestIndexLimitHolds(t *testing.T) {
+	const limit = 2 << 20
+	for name, wrap := range map[string]func(command.Command) command.Command{
+		"publishes": func(c command.Command) command.Command { return c },
+		"transactions": func(c command.Command) command.Command {
+			all := commit(c).(*command.Commit)
+			for i := range 100 {
+				all.Commands = command.AppendCommand(all.Commands, toAll(i))
+			}
+			return all
+		},
+	} {
+		f := newFeed(t)
+		f.setLimit("max_vhost_index_memory", limit>>20)
+		f.fanOut("amq.fanout", 300, ttl(1e9))
+		f.refusals = true
+		why := ""
+		for i := 0; why == "" && f.m.Totals().Ready < limit/8; i++ {
+			f.do(wrap(toAll(i)))
+			if r := f.out.Results[0]; r.Err != nil {
+				why = r.Err.Error()
+			} else {
+				why = r.NoRoom
+			}
+		}
+		if used := f.m.Usage("/").Index.Used; !strings.Contains(why, "max_vhost_index_memory") || used > limit || used < limit/2 {
+			t.Errorf("%s: the index has %d bytes, and the refusal is %q", name, used, why)
+		}
+	}
+}
+
+// TestFanOutAfterSnapshot checks that a message pays for the chunks that it copies.
+func TestFanOutAfterSnapshot(t *testing.T) {
+	f := newDiskFeed(t)
+	f.fanOut("amq.fanout", 500, ttl(1e9))
+	f.many(1000, toAll)
+	f.snapshot()
+	f.m.Capture().Release()
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	f.do(toAll(1))
+	runtime.ReadMemStats(&after)
+	if bytes := after.TotalAlloc - before.TotalAlloc; bytes > 3*uint64(f.out.Cost) {
+		t.Errorf("allocated %d bytes at a cost of %d", bytes, f.out.Cost)
+	}
+}
+
+// TestDeliveriesAreLimitedInBytes has a consumer without a prefetch settle nothing.
+func TestDeliveriesAreLimitedInBytes(t *testing.T) {
+	const limit = 1 << 20
+	f := newFeed(t)
+	f.declare("q")
+	f.setLimit("max_vhost_index_memory", limit>>20)
+	f.many(50_000, func(int) command.Command { return publishing("q", 0) })
+	f.do(consume("q"))
+	f.runUntil(f.m.Now())
+	if held := f.m.Totals().Unacked; held*24 > limit || held < 10_000 {
+		t.Errorf("%d deliveries in %d bytes", held, limit)
+	}
+}
+
+func TestThrottledConsumersResume(t *testing.T) {
+	for name, makeRoom := range map[string]command.Command{
+		"settle": settleAll(command.Ack),
+		"delete": &command.QueueDelete{VHost: "/", Name: "greedy"},
+		"raise":  &command.GlobalParameterPut{Name: "max_vhost_unacked", Value: "20"},
+	} {
+		for _, restore := range []bool{false, true} {
+			f := newFeed(t)
+			f.setLimit("max_vhost_unacked", 10)
+			for i, queue := range []string{"greedy", "a", "b"} {
+				f.declare(queue)
+				f.many([]int{10, 5, 5}[i], func(int) command.Command { return publishing(queue, 0) })
+				c := consume(queue)
+				c.Conn = uint64(i + 1)
+				f.do(c)
+			}
+			if ready := f.m.Totals().Ready; ready != 8 {
+				t.Fatalf("%d messages are ready at the limit", ready)
+			}
+			if restore {
+				f.reload()
+			}
+			f.do(makeRoom)
+			f.runUntil(f.m.Now())
+			if ready := f.m.Totals().Ready; ready != 0 {
+				t.Errorf("%s, restored %t: %d messages are still ready", name, restore, ready)
+			}
+		}
+	}
+}
