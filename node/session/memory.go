@@ -20,6 +20,7 @@ type memory struct {
 
 	output  atomic.Int64 // see SetBuffers
 	aborted atomic.Bool
+	abort   chan struct{} // closed with aborted
 }
 
 // Held returns how many bytes the node holds for the client, and since when it has held any. ok is
@@ -70,8 +71,10 @@ func (s *Session) Buffered() int64 {
 
 // Abort is Close for a client that may not be reading: it closes the socket without waiting.
 func (s *Session) Abort(code uint16, text string) {
-	s.memory.aborted.Store(true)
 	s.Close(code, text)
+	if !s.memory.aborted.Swap(true) {
+		close(s.memory.abort)
+	}
 	go s.Socket.patient.Close() // a WebSocket may take a second
 }
 

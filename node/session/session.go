@@ -177,7 +177,7 @@ func New(cfg Config) *Session {
 	cfg = cfg.withDefaults()
 	s := &Session{
 		Config: cfg, Socket: newSocket(cfg.Conn), base: baseInfo(cfg, time.Now()),
-		inbox: newInbox(), done: make(chan struct{}),
+		inbox: newInbox(), done: make(chan struct{}), memory: memory{abort: make(chan struct{})},
 	}
 	s.Logger = cfg.Logger.With("connection", s.base.Name)
 	s.answer, s.Socket.internal = s.answered, cfg.Internal

@@ -130,10 +130,27 @@ func (all *shares) charge(own *share, c Cost) {
 func (s *Session) Work(turn func()) {
 	if s.serving.Load() && s.account.share != nil {
 		working := s.account.share.working
-		working <- struct{}{}
-		defer func() { <-working }()
+		if s.awaitTurn(working) {
+			defer func() { <-working }()
+		}
 	}
 	turn()
+}
+
+// awaitTurn takes a place among the working sessions. An aborted session goes without one, because
+// the node needs its memory at once.
+func (s *Session) awaitTurn(working chan<- struct{}) (took bool) {
+	select {
+	case working <- struct{}{}: // cheaper than the select below
+		return true
+	default:
+	}
+	select {
+	case working <- struct{}{}:
+		return true
+	case <-s.memory.abort:
+		return false
+	}
 }
 
 // An account is the part of a share that one session uses.

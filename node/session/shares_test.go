@@ -65,7 +65,7 @@ func TestChannelsAndConsumersUseTheShare(t *testing.T) {
 func TestBusyVHostLeavesProcessors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limits, done := newSession(t).Limits, make(chan struct{})
-		work := func(vhost string, turns *atomic.Int64) {
+		work := func(vhost string, turns *atomic.Int64) *Session {
 			s := newSession(t)
 			s.Limits = limits
 			if err := s.openAccount(vhost); err != nil {
@@ -73,8 +73,9 @@ func TestBusyVHostLeavesProcessors(t *testing.T) {
 			}
 			s.serving.Store(true)
 			go s.Work(func() { turns.Add(1); <-done })
+			return s
 		}
-		var busy, other atomic.Int64
+		var busy, other, aborted atomic.Int64
 		processors := int64(runtime.GOMAXPROCS(0))
 		for range 3 * processors {
 			work("busy", &busy)
@@ -83,6 +84,12 @@ func TestBusyVHostLeavesProcessors(t *testing.T) {
 		synctest.Wait()
 		if busy.Load() != processors || other.Load() != 1 {
 			t.Errorf("%d turns of the busy vhost, %d of the other", busy.Load(), other.Load())
+		}
+		s := work("busy", &aborted)
+		synctest.Wait()
+		s.Abort(506, "evicted")
+		if synctest.Wait(); aborted.Load() != 1 {
+			t.Error("an aborted session waits for its turn")
 		}
 		close(done)
 		synctest.Wait()
