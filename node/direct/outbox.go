@@ -71,8 +71,8 @@ func (l *link) add(e envelope) bool {
 	return true
 }
 
-// take removes up to limit bytes of envelopes, or a single larger one. It takes one of each vhost in
-// turn.
+// take removes up to limit bytes of envelopes, or a single larger one. It takes one of each vhost
+// in turn.
 func (l *link) take(limit int) (batch []envelope) {
 	for len(l.turns) > 0 {
 		b := l.turns[0]
