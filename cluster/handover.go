@@ -107,9 +107,13 @@ func (c *Cluster) handTo(ctx context.Context, voters ...string) error {
 	defer c.submitter.pause(false)
 	resume := time.AfterFunc(2*c.cfg.Timing.Heartbeat, func() { c.submitter.pause(false) })
 	defer resume.Stop()
-	// Raft may still append batches that it got before the pause.
+	// The successor would lose its election if Raft still appended a batch from before the pause.
+	for !c.submitter.flushed() && ctx.Err() == nil {
+		pulse.Pause(ctx, transferPoll)
+	}
+	// The log can still grow: by a change of members, or after the pause has timed out.
 	for req := (catchUp{Term: term}); !req.Stand; {
-		last := c.raftNow().LastIndex()
+		last, _ := c.store.Log.LastIndex() // it never fails, and is ahead of Raft's own
 		req.Index, req.Stand = last, req.Index == last
 		if err := c.askCatchUp(ctx, successor, req); err != nil {
 			return err

@@ -116,3 +116,25 @@ func TestBusyFollowersKeepTheirLeader(t *testing.T) {
 		}
 	})
 }
+
+// TestTransferBehindABatch: a batch is on its way to the leader's log when a transfer begins.
+// Whenever it arrives there, the successor wins the next election.
+func TestTransferBehindABatch(t *testing.T) {
+	for delay := 5 * time.Millisecond; delay < 120*time.Millisecond; delay += 10 * time.Millisecond {
+		inVirtualTime(t, func(t *testing.T) {
+			net, nodes := memCluster(t, 3, func(cfg *cluster.Config) {
+				cfg.Prepare = func([]byte) { time.Sleep(delay) }
+			})
+			settled(t, nodes)
+			net.Delay(func(_, _ string) time.Duration { return 10 * time.Millisecond })
+			leader := ct.WaitLeader(t, nodes...)
+			successor, term := ct.Followers(nodes, leader)[0], leader.Leader().Term
+			go leader.Propose(ct.Batch(1, 10), func(cluster.Answer) {})
+			time.Sleep(time.Millisecond)
+			err := leader.TransferLeadership(t.Context(), successor.Config.ID)
+			if now := ct.WaitLeader(t, nodes...).Leader(); err != nil || now.ID != successor.Config.ID || now.Term != term+1 {
+				t.Errorf("batch delayed by %v: %+v leads after term %d, want %s: %v", delay, now, term, successor.Config.ID, err)
+			}
+		})
+	}
+}

@@ -65,7 +65,11 @@ func (l guardedLog) StoreLogs(logs []*raft.Log) error {
 	if (raftView{l.c}).IsCandidate() && slices.ContainsFunc(logs, func(l *raft.Log) bool { return l.Type == raft.LogConfiguration }) {
 		return transport.ErrCandidate
 	}
-	return l.Log.StoreLogs(logs)
+	err := l.Log.StoreLogs(logs)
+	for _, entry := range logs {
+		l.c.submitter.passed(entry.Data)
+	}
+	return err
 }
 
 // DeleteRange implements raft.LogStore. It stops the node rather than delete an entry that is known

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -20,6 +21,9 @@ type submitter struct {
 	wg sync.WaitGroup
 
 	entering sync.Mutex // held while batches are put in the log
+	// unstored identifies the last batch that was let in, until Raft has stored or refused it. Raft
+	// takes batches in order, so nil means that none is on its way to the log.
+	unstored atomic.Pointer[byte]
 
 	mu        sync.Mutex
 	arrived   *sync.Cond // changes of the fields below
@@ -165,6 +169,7 @@ func (s *submitter) atOnce(sub submission) bool {
 		s.mu.Unlock()
 		return false
 	}
+	s.unstored.Store(batchID(sub.batch))
 	todo := s.queue
 	s.queue, s.held = nil, 0
 	s.holdTimer.Stop()
@@ -214,13 +219,14 @@ func (s *submitter) one(sub submission) {
 	for (s.open >= maxInFlight || s.paused) && !s.stopped {
 		s.arrived.Wait()
 	}
-	stopped := s.stopped
-	s.mu.Unlock()
-	if stopped || !s.mayEnter(sub) {
+	if s.stopped || !s.mayEnter(sub) {
+		s.mu.Unlock()
 		sub.from.fail()
 		sub.from.answer(sub.id, Refused)
 		return
 	}
+	s.unstored.Store(batchID(sub.batch))
+	s.mu.Unlock()
 	s.enter(sub)
 }
 
@@ -231,6 +237,20 @@ func (s *submitter) pause(paused bool) {
 	s.mu.Unlock()
 	s.arrived.Broadcast()
 }
+
+// batchID identifies a batch by its memory, which Raft does not copy.
+func batchID(batch []byte) *byte {
+	if len(batch) == 0 {
+		return nil
+	}
+	return &batch[0]
+}
+
+// passed records that Raft has stored or refused a batch.
+func (s *submitter) passed(batch []byte) { s.unstored.CompareAndSwap(batchID(batch), nil) }
+
+// flushed reports whether no batch is on its way to the log. That stays true during a pause.
+func (s *submitter) flushed() bool { return s.unstored.Load() == nil }
 
 // mayEnter reports whether a batch may enter the log. A removed node may still run, but must not
 // open an epoch or act for its clients.
@@ -278,6 +298,7 @@ func (s *submitter) await() {
 		}
 		for _, w := range todo {
 			w.answer()
+			s.passed(w.batch)
 			s.mu.Lock()
 			if s.open--; s.open == maxInFlight-1 {
 				s.arrived.Broadcast()
