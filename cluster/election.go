@@ -257,7 +257,7 @@ func (e *elections) poll(former string) (rank, place int, term uint64, agree boo
 		votes++
 	}
 	for _, id := range voters {
-		if id == c.cfg.ID || id == former || c.isSilent(id) || !c.members.Linked(id) {
+		if id == c.cfg.ID || id == former || c.IsSilent(id) || !c.members.Linked(id) {
 			continue
 		}
 		waiting++
@@ -304,8 +304,8 @@ func (e *elections) poll(former string) (rank, place int, term uint64, agree boo
 	return rank, place, term, agree && (isVoter || best)
 }
 
-// isSilent reports whether another node is gone, or has not answered a ping in time.
-func (c *Cluster) isSilent(id string) bool {
+// IsSilent reports whether another node is gone, or has not answered a ping in time.
+func (c *Cluster) IsSilent(id string) bool {
 	v := c.judge.View(id)
 	return v.Gone || v.Unanswered > c.cfg.Timing.Heartbeat+c.cfg.Timing.Ping
 }
@@ -314,7 +314,7 @@ func (c *Cluster) isSilent(id string) bool {
 func (c *Cluster) answering() (answer, voters int) {
 	for _, id := range c.Voters() {
 		voters++
-		if id == c.cfg.ID || !c.isSilent(id) {
+		if id == c.cfg.ID || !c.IsSilent(id) {
 			answer++
 		}
 	}

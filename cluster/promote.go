@@ -97,7 +97,7 @@ func (c *Cluster) learnNames(ctx context.Context, ids []string) {
 			if n, _ := c.members.Node(id); n.Name != "" {
 				break
 			}
-			if asked == c.cfg.ID || !c.members.Linked(asked) || c.isSilent(asked) {
+			if asked == c.cfg.ID || !c.members.Linked(asked) || c.IsSilent(asked) {
 				continue
 			}
 			call, cancel := context.WithTimeout(ctx, c.cfg.Timing.Heartbeat)

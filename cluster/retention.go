@@ -97,7 +97,7 @@ func (r *retention) truncate() (kept bool, err error) {
 	for id, index := range r.reached {
 		sent := c.transport.SnapshotSent(id)
 		index = max(index, sent)
-		limit := r.limit(sent > 0 && !c.isSilent(id))
+		limit := r.limit(sent > 0 && !c.IsSilent(id))
 		if index >= first && log.BytesFrom(index)-log.BytesFrom(snapshot) <= limit {
 			from = min(from, index)
 		}
@@ -149,7 +149,7 @@ func (r *retention) poll(first uint64) {
 			end = first
 		}
 		ends[i] = end
-		if c.members.Linked(id) && !c.isSilent(id) {
+		if c.members.Linked(id) && !c.IsSilent(id) {
 			wg.Go(func() {
 				if p, err := c.askPosition(ctx, id); err == nil {
 					ends[i] = min(p.LastIndex, applied)

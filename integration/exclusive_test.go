@@ -240,16 +240,10 @@ func TestExclusivePausedNode(t *testing.T) {
 	for n := 11; n <= 13; n++ {
 		publishTo(t, client.ch, "", queue, amqp.Publishing{ReplyTo: stuck.to, CorrelationId: fmt.Sprint(n), Body: []byte("ping " + fmt.Sprint(n))})
 	}
-	start := time.Now()
 	for range 10 {
 		client.call(t)
 	}
-	pause := time.Since(start)
-	t.Logf("10 calls while a node stood still took %v", pause)
 	paused.resume(t)
-	if pause > 2*time.Second {
-		t.Skip("the machine is too busy: nodes give up calls to a node that is silent for longer, and its replies are lost")
-	}
 	for n := 11; n <= 13; n++ {
 		if d := receive(t, "answer", stuck.replies); d.CorrelationId != fmt.Sprint(n) {
 			t.Fatalf("answer to %s, want %d", d.CorrelationId, n)

@@ -321,6 +321,7 @@ func (n *Node) newDuties() *leader.Duties {
 func (n *Node) directConfig() direct.Config {
 	cfg := direct.Config{
 		Node: n.uuid, Replica: n.replica, Session: n.sessions.Get, Epoch: n.proposer.Epoch, Logger: n.log,
+		Silent: func(node string) bool { return n.cluster.IsSilent(node) },
 		Member: func(node uuid.UUID) bool {
 			return slices.ContainsFunc(n.cluster.Members(), func(m cluster.Member) bool { return m.ID == node.String() })
 		},

@@ -75,16 +75,19 @@ func (ch *channel) inOrder(f protocol.Frame) bool {
 	return false
 }
 
-// resume continues with what waits for the outcomes of earlier messages, once all are known.
+// resume continues with what waits for the outcomes of earlier messages. A postponed publish needs
+// only some of them; anything else needs all.
 func (ch *channel) resume() {
+	t := &ch.content
 	switch {
-	case ch.pending():
+	case ch.logged > 0:
+	case len(ch.directs) > 0 && (t.state != contentPostponed || ch.mustWait(false, true)):
 	case ch.failure != nil:
 		ch.failNow(ch.failure)
 	case ch.waiting == forOutcomes:
 		ch.waiting = nil
 		ch.release()
-		if t := &ch.content; t.state == contentPostponed {
+		if t.state == contentPostponed {
 			ch.c.in.postponed -= t.size
 			ch.publish(t.body)
 		}

@@ -239,7 +239,8 @@ func TestNotDirect(t *testing.T) {
 }
 
 // While a message has no outcome, nothing overtakes it on the way to its queue. Methods of its
-// channel and the end of the connection wait too. Everything else continues.
+// channel and the end of the connection wait too. Everything else continues, also behind a second
+// message for that queue.
 func TestDirectOrder(t *testing.T) {
 	for _, outcome := range []session.Outcome{session.Received, session.Undelivered} {
 		withWires(t, func(t *testing.T, k *cluster, x *wires) {
@@ -254,7 +255,9 @@ func TestDirectOrder(t *testing.T) {
 			call[*protocol.QueueDeclareOk](sender, 2, &protocol.QueueDeclare{Queue: "at once"})
 			second := strings.Repeat("second", 50_000) // in several frames
 			sender.publishes(1, "q", second)
-			sender.publishes(1, "p", "waits")
+			sender.publishes(1, "p", "overtakes both")
+			other.gets(1, "p", "overtakes both")
+			sender.confirmed(1, 4)
 			sender.send(1, &protocol.QueueDeclare{Queue: "later"})
 			sender.send(0, &protocol.ConnectionClose{ReplyCode: 200})
 			sender.silent()
@@ -263,7 +266,6 @@ func TestDirectOrder(t *testing.T) {
 			x.answer(outcome)
 			owner.gets(1, "q", "first")
 			owner.gets(1, "q", second)
-			other.gets(1, "p", "waits")
 			for { // confirms, declare-ok
 				f := sender.frame()
 				if m, err := protocol.ParseMethod(f.Payload); err != nil {
@@ -277,6 +279,53 @@ func TestDirectOrder(t *testing.T) {
 			other.bye()
 		})
 	}
+}
+
+// Messages behind a direct one take effect unless they follow a refused publish.
+func TestRefusalBehindDirect(t *testing.T) {
+	withWires(t, func(t *testing.T, k *cluster, x *wires) {
+		owner, sender := k.owner(x, "q", nil), k.sender(x)
+		if err := k.do(&command.GlobalParameterPut{Name: "max_key_levels", Value: "16"}); err != nil {
+			t.Fatal(err)
+		}
+		x.setHold(true)
+		sender.publishes(1, "q", "first")
+		synctest.Wait()
+		k.setHold(true)
+		sender.publishes(1, "q", "second")
+		sender.publishes(1, strings.Repeat(".", 20), "refused")
+		sender.publishes(1, "q", "skipped")
+		synctest.Wait()
+		k.setHold(false)
+		receive[*protocol.ChannelClose](sender, 1)
+		x.release()
+		owner.gets(1, "q", "first")
+		owner.gets(1, "q", "second")
+		owner.bye()
+		_ = sender.hangUp()
+	})
+}
+
+// A reply waits for an earlier publish in the log, but not for a reply to a node that is silent.
+func TestReplyOvertakesDirect(t *testing.T) {
+	withWires(t, func(t *testing.T, k *cluster, x *wires) {
+		client, server := k.connect(x.plug).login().open(1), k.connect(x.plug).login().open(1)
+		name := client.await(1)
+		x.setHold(true)
+		server.publishes(1, name, "stuck")
+		synctest.Wait()
+		x.setHold(false)
+		k.setHold(true)
+		server.publishes(1, "none", "logged")
+		server.publishes(1, name, "overtakes")
+		client.silent()
+		k.setHold(false)
+		client.replied(1, 1, name, "overtakes")
+		x.release()
+		client.replied(1, 2, name, "stuck")
+		client.bye()
+		server.bye()
+	})
 }
 
 // A publish whose further keys or exchange may lead to the queue of a message without an outcome

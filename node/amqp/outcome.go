@@ -31,6 +31,7 @@ func (ch *channel) publishDone(number uint64, r *command.Result) {
 		return
 	case r.Err != nil:
 		ch.setKnown() // the machine refuses the channel's commands until the channel closes
+		ch.dropBehind(number)
 		ch.failNow(refused(protocol.IDBasicPublish, r.Err))
 		return
 	case r.Message != nil:
@@ -61,19 +62,38 @@ func (ch *channel) sendDirect(d *session.Direct) {
 	ch.directDone(d, outcome)
 }
 
-// directAnswered takes the outcome of a direct message that was pending.
+// directAnswered takes the outcome of a direct message that was pending. The messages behind it go
+// through the log.
 func (c *connection) directAnswered(d *session.Direct, o session.Outcome) {
-	c.flow.DirectDone(d)
 	ch := c.owner(d.From)
-	if ch == nil || !ch.open {
-		if o == session.Undelivered && !d.IsReply() {
+	open := ch != nil && ch.open
+	end := func(d *session.Direct, o session.Outcome) {
+		c.flow.DirectDone(d)
+		if open {
+			ch.directDone(d, o)
+		} else if o == session.Undelivered && !d.IsReply() {
 			c.s.Proposer.Propose(queued(d), nil, 0)
 		}
-		return
 	}
-	ch.directs = slices.DeleteFunc(ch.directs, func(other *session.Direct) bool { return other == d })
-	ch.directDone(d, o)
-	ch.resume()
+	end(d, o)
+	for _, next := range d.Behind {
+		end(next, session.Undelivered)
+	}
+	d.Behind = nil // the consumer's session may keep d
+	if open {
+		ch.directs = slices.DeleteFunc(ch.directs, func(other *session.Direct) bool { return other == d })
+		ch.resume()
+	}
+}
+
+// dropBehind drops the messages that wait behind direct ones and follow a refused publish.
+func (ch *channel) dropBehind(refused uint64) {
+	for _, d := range ch.directs {
+		for n := len(d.Behind) - 1; n >= 0 && d.Behind[n].Number > refused; n-- {
+			ch.c.flow.DirectDone(d.Behind[n])
+			d.Behind = d.Behind[:n]
+		}
+	}
 }
 
 // directDone ends the publish of a direct message. A reply without a waiting client is unroutable:

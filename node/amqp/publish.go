@@ -56,7 +56,9 @@ func (ch *channel) publish(body []byte) {
 		}
 	}
 	if queued {
-		if to, ok := ch.directConsumer(body); ok {
+		if first := ch.pendingDirect(t.key); first != nil {
+			ch.publishBehind(first, body)
+		} else if to, ok := ch.directConsumer(body); ok {
 			ch.sendDirect(ch.newDirect(to, t.key, t.properties, body, true))
 		} else {
 			ch.publishLogged(body)
@@ -92,14 +94,32 @@ func (t *content) destinations() (replies [][]byte, queued bool) {
 	return replies, queued
 }
 
-// mustWait reports whether the message must wait for the outcomes of earlier ones of its channel.
-// A direct reply must not overtake a publish in the log, which may be refused. A direct message for
-// a queue may still have to go through the log, so nothing may overtake it on the way to its queue.
+// mustWait reports whether the channel must wait for the outcomes of earlier messages. A direct
+// reply must not overtake a publish in the log, which may be refused. A direct message for a queue
+// may still have to go through the log, so a message that may be routed there must not overtake it.
 func (ch *channel) mustWait(replies, queued bool) bool {
 	t := &ch.content
-	return replies && ch.logged > 0 || queued && slices.ContainsFunc(ch.directs, func(d *session.Direct) bool {
-		return !d.IsReply() && (len(t.exchange) > 0 || t.keyed || bytes.Equal(d.Key, t.key))
-	})
+	return replies && ch.logged > 0 || queued && (len(t.exchange) > 0 || t.keyed) &&
+		slices.ContainsFunc(ch.directs, func(d *session.Direct) bool { return !d.IsReply() })
+}
+
+// pendingDirect returns the direct message for a queue that has no outcome yet, or nil.
+func (ch *channel) pendingDirect(queue []byte) *session.Direct {
+	for _, d := range ch.directs {
+		if !d.IsReply() && bytes.Equal(d.Key, queue) {
+			return d
+		}
+	}
+	return nil
+}
+
+// publishBehind keeps the message until an earlier one for its queue has its outcome. The channel
+// continues, so a consumer on a silent node does not delay the messages for other queues.
+func (ch *channel) publishBehind(first *session.Direct, body []byte) {
+	ch.endRange() // an earlier reject may dead-letter into the queue
+	d := ch.newDirect(first.To, first.Key, ch.content.properties, body, true)
+	ch.c.flow.AddDirect(d)
+	first.Behind = append(first.Behind, d)
 }
 
 // postpone keeps the message, and what follows it on the channel, until resume.

@@ -32,6 +32,9 @@ type Config struct {
 	Session func(conn uint64) (*session.Session, bool)
 	Epoch   func() uint64 // of this node
 	Member  func(node uuid.UUID) bool
+	// Silent reports whether a member has stopped answering. Messages for its queues then go
+	// through the log, so that their senders do not wait for it.
+	Silent func(node string) bool
 	// Call calls Answer on another node. Its errors are those of package members.
 	Call func(ctx context.Context, node uuid.UUID, payload []byte) ([]byte, error)
 	// Rest is how long messages for queues go through the log after a call to their node failed;

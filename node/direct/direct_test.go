@@ -24,6 +24,7 @@ func newCarrier(t *testing.T, peer uuid.UUID, call func(ctx context.Context, pay
 	c := New(Config{
 		Node: uuid.New(), Replica: machineOnly{fsm.New(nil)}, Logger: slog.New(slog.DiscardHandler),
 		Session: func(uint64) (*session.Session, bool) { return nil, false },
+		Silent:  func(string) bool { return false },
 		Member:  func(id uuid.UUID) bool { return id == peer },
 		Call: func(ctx context.Context, node uuid.UUID, payload []byte) ([]byte, error) {
 			if node != peer {
@@ -119,6 +120,18 @@ func TestMessagesAreGathered(t *testing.T) {
 	<-calls
 	answer <- []byte{1, 1} // too many
 	done.want(t, "e unknown")
+}
+
+// Messages for the queues of a silent node go through the log. Replies have no other way.
+func TestSilentNode(t *testing.T) {
+	peer, done := uuid.New(), make(sink, 100)
+	c := newCarrier(t, peer, func(context.Context, []byte) ([]byte, error) { return []byte{1}, nil })
+	c.out.cfg.Silent = func(node string) bool { return node == peer.String() }
+	if o := c.Send(done.direct(peer, "q", "queued")); o != session.Undelivered {
+		t.Errorf("outcome %d", o)
+	}
+	c.Send(done.reply(peer, "reply"))
+	done.want(t, "reply delivered")
 }
 
 func TestOutboxIsBounded(t *testing.T) {

@@ -40,6 +40,7 @@ type outbox struct {
 // A link holds the envelopes for one node.
 type link struct {
 	node    uuid.UUID
+	id      string              // node as text
 	waiting map[string]*backlog // by vhost
 	turns   []*backlog          // the same, next first
 	bytes   int
@@ -123,10 +124,10 @@ func (o *outbox) send(to uuid.UUID, e envelope) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if l = o.links[to]; l == nil {
-		l = &link{node: to, waiting: make(map[string]*backlog)}
+		l = &link{node: to, id: to.String(), waiting: make(map[string]*backlog)}
 		o.links[to] = l
 	}
-	if o.closed || !e.IsReply() && time.Since(l.failed) < o.cfg.Rest || !l.add(e) {
+	if o.closed || !e.IsReply() && (time.Since(l.failed) < o.cfg.Rest || o.cfg.Silent(l.id)) || !l.add(e) {
 		return false
 	}
 	if !l.running {

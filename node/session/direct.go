@@ -16,7 +16,7 @@ const (
 )
 
 // A Direct is a message that goes past the log, from the publisher's session to the consumer's, at
-// most once. See "Direct deliveries" in DESIGN.md. It does not change once it is sent.
+// most once. See "Direct deliveries" in DESIGN.md. Once it is sent, only Behind changes.
 type Direct struct {
 	To         Address
 	VHost      string
@@ -33,6 +33,7 @@ type Direct struct {
 	Number    uint64 // of the publish that has the outcome of the message; 0: none
 	Mandatory bool
 	Done      func(Outcome) // takes the outcome in place of the publisher; may be nil
+	Behind    []*Direct     // later messages for the same queue, which wait for the outcome
 }
 
 // An Outcome says what has happened to a direct message.
