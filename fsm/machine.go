@@ -98,7 +98,8 @@ type Machine struct {
 	newest  uint64     // see Newest
 	slice   meter.Cost // see defaultSlice
 
-	observers []func(position int) // see Observe
+	observers    []func(position int) // see Observe
+	maxEntryCost meter.Cost
 
 	state
 
@@ -256,6 +257,7 @@ func (m *Machine) Apply(meta Meta, batch []byte, out *Output) (err error) {
 	m.tellGrown()
 	m.foldHash(batch, out)
 	out.Index, out.Hash, out.Cost = meta.Index, m.hash, m.turns.used
+	m.maxEntryCost = max(m.maxEntryCost, out.Cost)
 	m.shared.Store.Trim()
 	out.Due, out.AnyDue = m.NextDue()
 	out.Now, out.ClockOffset, out.LeaseTime = now, m.ClockOffset(), m.LeaseTime()

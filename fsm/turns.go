@@ -264,6 +264,9 @@ func (m *Machine) act(a, payer *share, limit meter.Cost, next func() due.Timed) 
 	m.turns.charge(payer, work.Used())
 }
 
+// MaxEntryCost returns the cost of the most expensive entry that this machine has applied.
+func (m *Machine) MaxEntryCost() meter.Cost { return m.maxEntryCost }
+
 // Load is the work of a vhost.
 type Load struct {
 	VHost   string     // "" for commands of operators and nodes

@@ -126,6 +126,10 @@ const (
 	neighbourDescriptors = 1024
 )
 
+// maxEntryWork is one command of max_command_cost and a few slices. A client waits for about two
+// such entries, which gives the promise in docs/guarantees.md.
+const maxEntryWork = 60 * time.Millisecond
+
 // A neighbourhood is a cluster whose first node leads and is attacked. Attackers use the vhosts "/"
 // and "tenant", the bystander the vhost "other".
 type neighbourhood struct {
@@ -245,7 +249,8 @@ func (h *neighbourhood) awaitRefusal(t *testing.T, attack func()) {
 }
 
 // check wants the bystander to get confirms on its old connection and to log in at every port, and
-// all nodes to run within their memory.
+// all nodes to run within their memory. It bounds the bystander's wait by metered work, which a busy
+// machine does not change: no log entry may have cost more than maxEntryWork.
 func (h *neighbourhood) check(t *testing.T) {
 	t.Helper()
 	for range 10 {
@@ -264,6 +269,13 @@ func (h *neighbourhood) check(t *testing.T) {
 		if err != nil {
 			t.Errorf("the bystander cannot log in at %s: %v", ports[i].name, err)
 		}
+	})
+	eventually(t, "the work of log entries", func() error {
+		work, err := h.metric("warren_entry_work_max_seconds")
+		if err == nil && (work == 0 || work > maxEntryWork.Seconds()) {
+			t.Errorf("the most expensive log entry took %.0f ms of work, want at most %v", 1000*work, maxEntryWork)
+		}
+		return err
 	})
 	for _, n := range h.nodes {
 		must(t, n.Crashed())

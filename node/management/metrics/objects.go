@@ -8,7 +8,7 @@ import (
 )
 
 // sumFamilies are the metrics of /metrics.
-var sumFamilies = append([]family{queueSums, exchangeSums, connectionSums, channelSums, waitingSum, usageSums}, append(globalFamilies, nodeFamilies...)...)
+var sumFamilies = append([]family{queueSums, exchangeSums, connectionSums, channelSums, waitingSum, maxEntryWork, usageSums}, append(globalFamilies, nodeFamilies...)...)
 
 // objectFamilies have a series for each object.
 var objectFamilies = []family{
