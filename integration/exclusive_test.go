@@ -1,10 +1,12 @@
 package integration
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"net/url"
+	"os"
 	"sync"
 	"testing"
 	"time"
@@ -240,8 +242,11 @@ func TestExclusivePausedNode(t *testing.T) {
 	for n := 11; n <= 13; n++ {
 		publishTo(t, client.ch, "", queue, amqp.Publishing{ReplyTo: stuck.to, CorrelationId: fmt.Sprint(n), Body: []byte("ping " + fmt.Sprint(n))})
 	}
-	for range 10 {
+	for range 3 {
 		client.call(t)
+	}
+	if log, err := os.ReadFile(home.Log); err != nil || bytes.Contains(log, []byte("cannot send direct messages")) {
+		t.Errorf("the calls waited until a message for the paused node timed out: %v", err)
 	}
 	paused.resume(t)
 	for n := 11; n <= 13; n++ {
