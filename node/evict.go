@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"runtime/metrics"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"warren/node/session"
@@ -74,6 +75,9 @@ func (n *Node) evictOldest() {
 		"and this connection has the oldest in its vhost", n.limits.Bytes()))
 }
 
+// evictionTime is about how long an evicted connection takes to end.
+const evictionTime = 100 * time.Millisecond
+
 // watchBuffers closes connections whose buffers and unread deliveries fill the memory, before they
 // raise the alarm for all vhosts. The live heap decides whether to act, because connections share
 // messages: a broadcast to many slow consumers counts much and needs little.
@@ -81,19 +85,28 @@ func (n *Node) watchBuffers(ctx context.Context) {
 	tick := n.pulse.Every(0)
 	defer tick.Stop()
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	for stale := false; ; {
+	var collecting atomic.Bool
+	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		}
-		if stale { // the last measurement includes connections that have ended since
-			runtime.GC()
-		}
 		metrics.Read(live)
 		scarce := int64(scarceMemory * float64(n.limits.Memory()))
 		excess := int64(live[0].Value.Uint64()) - scarce
-		stale = scarce > 0 && excess > 0 && n.evictBuffers(excess+scarce/4)
+		// During a collection, the measurement includes connections that have ended. Wait for the
+		// next one, unless deliveries would meanwhile raise the alarm.
+		if scarce <= 0 || excess <= 0 || collecting.Load() && excess < scarce/8 {
+			continue
+		}
+		if n.evictBuffers(excess+scarce/4) && !collecting.Swap(true) {
+			go func() {
+				defer collecting.Store(false)
+				time.Sleep(evictionTime)
+				runtime.GC()
+			}()
+		}
 	}
 }
 
