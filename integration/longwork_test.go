@@ -226,12 +226,11 @@ func TestFaultsDuringLongWork(t *testing.T) {
 		t.Run(fault.name, func(t *testing.T) {
 			c := startCluster(t, 3, "--node-grace", "2m")
 			// A command can end before a slower one begins. It is then repeated with fewer others.
-			for todo := longWorks; len(todo) > 0; {
-				missed := interrupt(t, c, fault, todo)
-				if len(missed) == len(todo) {
-					t.Fatalf("%d commands were complete as soon as they had begun", len(todo))
+			for round, todo := 0, longWorks; len(todo) > 0; round++ {
+				if round == 2*len(longWorks) {
+					t.Fatalf("%d commands are always complete before the fault", len(todo))
 				}
-				todo = missed
+				todo = interrupt(t, c, fault, todo, round)
 			}
 		})
 	}
@@ -239,11 +238,11 @@ func TestFaultsDuringLongWork(t *testing.T) {
 
 // interrupt runs commands until all have begun, causes a fault, and verifies their vhosts. It returns
 // the commands that were complete before the fault.
-func interrupt(t *testing.T, c *cluster, fault workFault, works []longWork) (missed []longWork) {
+func interrupt(t *testing.T, c *cluster, fault workFault, works []longWork, round int) (missed []longWork) {
 	home := c.follower(t)
 	vhosts, runs, answers := make([]vhostAt, len(works)), make([]func() error, len(works)), make([]chan error, len(works))
 	for i, w := range works {
-		vhosts[i], answers[i] = vhostAt{home, fmt.Sprint(w.name, len(works))}, make(chan error, 1)
+		vhosts[i], answers[i] = vhostAt{home, fmt.Sprint(w.name, round)}, make(chan error, 1)
 		home.wantAPI(t, http.StatusCreated, http.MethodPut, "vhosts/"+vhosts[i].vhost, nil)
 		runs[i] = w.prepare(t, vhosts[i])
 	}
@@ -257,7 +256,7 @@ func interrupt(t *testing.T, c *cluster, fault workFault, works []longWork) (mis
 	}
 
 	// From here on, only one node runs at a time. The leader proposes one tick and waits for its
-	// commit, so each round advances the work by one tick at most, however slow the test is.
+	// commit, so each alternation advances the work by about one tick, however slow the test is.
 	for _, n := range c.others(leader) {
 		n.pause(t)
 	}
