@@ -45,7 +45,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "A vhost uses more than 80 % of its limit on {{ $labels.resource }}: see the virtual hosts in the UI, and docs/limits.md"
+          summary: "A vhost uses more than 80 % of its limit or share of {{ $labels.resource }}: see the virtual hosts in the UI, and docs/limits.md"
       - alert: WarrenVHostRejectsMessages
         expr: max(increase(warren_vhosts_messages_rejected_total[5m])) > 0
         labels: {severity: warning}

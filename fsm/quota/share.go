@@ -52,15 +52,18 @@ func (g Gauge) lower(other Gauge) Gauge {
 // the vhost.
 func (g Gauge) nearlyFits(bytes int64) bool { return g.fits(bytes - g.Limit/10) }
 
-// exceedsShare returns the share that a load would exceed, or None. Nodes block the publishers of
-// single copies without loss, but one message with many copies could take all that is left. Beyond
-// the capacity of the disk, its alarm blocks all publishers and only the ceiling applies.
+// inReserve reports whether the other vhosts have used half of the reserve of a capacity.
+func inReserve(capacity, others int64) bool { return others > capacity-capacity/reservePart/2 }
+
+// exceedsShare returns the share that a load would exceed, or None. Nodes block publishers without
+// loss, so a single copy passes until what was on its way for many vhosts threatens the reserve.
+// During a disk alarm, only the ceiling applies.
 func (a *Account) exceedsShare(l Load) Shortage {
+	p, fanout := a.pool, l.Amplified > 0
 	switch {
-	case l.Amplified == 0:
-	case a.pool.Messages <= a.pool.Disk && !a.messagesShare().nearlyFits(l.Bytes):
+	case l.Bytes > 0 && (fanout || inReserve(p.Disk, p.Messages-a.Messages)) && p.Messages < p.Ceiling && !a.messagesShare().nearlyFits(l.Bytes):
 		return OfDiskShare
-	case l.Index > 0 && !a.memoryShare(a.Index).nearlyFits(l.Index):
+	case l.Index > 0 && (fanout || inReserve(p.Memory, p.Resident-a.memory())) && !a.memoryShare(a.Index).nearlyFits(l.Index):
 		return OfMemoryShare
 	}
 	return None

@@ -67,8 +67,8 @@ func TestSoleVHostHasNoShare(t *testing.T) {
 	}
 }
 
-func TestFullShareRejectsOnlyFanouts(t *testing.T) {
-	_, all := newAccounts(2)
+func TestFullShareRejectsFanoutsFirst(t *testing.T) {
+	pool, all := newAccounts(2)
 	a := all[0]
 	a.AddMessages(a.Usage().Messages.Limit, a.Usage().Index.Limit)
 	const large = capacity / 10
@@ -81,6 +81,17 @@ func TestFullShareRejectsOnlyFanouts(t *testing.T) {
 		if got := a.Lacks(l); got != want {
 			t.Errorf("%+v: %q", l, a.Describe(got))
 		}
+	}
+	a.AddMessages(capacity-a.Messages, 0)
+	single := Load{Bytes: step}
+	if a.Lacks(single) != None || all[1].Lacks(single) != None {
+		t.Error("a publish is lost before nodes can block its vhost")
+	}
+	if all[1].AddMessages(capacity/reservePart, 0); all[1].Lacks(single) != OfDiskShare {
+		t.Error("one vhost can take the whole reserve")
+	}
+	if pool.Ceiling = capacity; all[1].Lacks(single) != None {
+		t.Error("a publish is lost during a disk alarm")
 	}
 }
 
