@@ -73,7 +73,7 @@ Optional state is in sections (sections.go). An unknown tag is an error.
                the client has received: distance; 0; identifiers of its publishes: distance; 0
     92         per vhost with retained messages: vhost; topics: name, distance of the message's sequence (zigzag)
     100        clock offsets, oldest first: wall time of the change, offset (both in two's complement)
-    101        capacities: epoch, disk ceiling, disk, memory, whether congested
+    101        capacities: epoch, disk ceiling, disk, memory, backlog, whether congested
 
 Records are not part of these bytes, because nodes may have different ones for the same state. They
 follow in the order of the parts (RecordWriter.Refer, RecordReader.Next). A record holds messages:

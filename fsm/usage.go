@@ -126,6 +126,7 @@ func (s *state) limitPool(p *quota.Pool) {
 		lower(&p.Ceiling, c.Ceiling)
 		lower(&p.Disk, c.Disk)
 		lower(&p.Memory, c.Memory)
+		lower(&p.Backlog, c.Backlog)
 		p.Congested = p.Congested || c.Congested
 	}
 }
@@ -142,6 +143,7 @@ func writeCapacities(m *Machine, w *encoding.Writer) {
 			w.Uint(c.Ceiling)
 			w.Uint(c.Disk)
 			w.Uint(c.Memory)
+			w.Uint(c.Backlog)
 			w.Flags(c.Congested)
 		}
 	})
@@ -150,7 +152,7 @@ func writeCapacities(m *Machine, w *encoding.Writer) {
 func readCapacities(l *loader, r *encoding.Reader) {
 	for r.More() {
 		e := l.epochs[r.Uint()]
-		c := command.Capacity{Ceiling: r.Uint(), Disk: r.Uint(), Memory: r.Uint(), Congested: r.Flags(1) == 1}
+		c := command.Capacity{Ceiling: r.Uint(), Disk: r.Uint(), Memory: r.Uint(), Backlog: r.Uint(), Congested: r.Flags(1) == 1}
 		if e == nil {
 			r.Fail("a capacity belongs to no epoch")
 			return

@@ -75,7 +75,7 @@ func (n *Node) snapshotDue(since time.Duration) bool {
 	if applied >= n.cfg.SnapshotBytes {
 		return true
 	}
-	if applied >= n.cfg.SnapshotBytes/4 && n.replica.MessageMemory() > n.cfg.MessageMemory {
+	if applied >= n.cfg.SnapshotBytes/4 && n.replica.MessageMemory() > n.messageCache() {
 		return true
 	}
 	if applied > 0 && since >= memoryPause && n.congested() {

@@ -1,9 +1,11 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -24,10 +26,11 @@ const (
 
 // usage is what the node knows of full vhosts.
 type usage struct {
-	wake      chan struct{}                       // capacity 1: check now
-	full      atomic.Pointer[map[string]fullness] // by vhost; nil: no vhost is nearly full
-	largest   atomic.Pointer[holders]             // while any node has an alarm
-	congested atomic.Bool                         // after the last entry
+	wake        chan struct{}                       // capacity 1: check now
+	full        atomic.Pointer[map[string]fullness] // by vhost; nil: no vhost is nearly full
+	largest     atomic.Pointer[holders]             // while any node has an alarm
+	messageRoom atomic.Int64                        // see session.Limits.MessageRoom; 0 before the first check
+	congested   atomic.Bool                         // after the last entry
 
 	// The rest belongs to watchUsage.
 	rejections  map[string]rejections // by vhost
@@ -124,6 +127,10 @@ func (n *Node) checkVHosts() {
 			}
 		}
 	})
+	cache := n.messageCache()
+	if u.messageRoom.Store(n.limits.MessageRoom()); n.messageCache() != cache {
+		n.replica.SetMessageMemory(n.messageCache())
+	}
 	n.setFull(full)
 	maps.DeleteFunc(u.rejections, func(vhost string, last rejections) bool { return rejected[vhost] < last.count })
 	for vhost, count := range rejected {
@@ -194,11 +201,11 @@ func (n *Node) proposeCapacity() {
 		return
 	}
 	epoch := n.proposer.Epoch()
-	var used, resident int64
+	var used, resident, vhosts int64
 	var told command.Capacity
 	n.replica.View(func(m *fsm.Machine) {
 		used, told = m.Capacity(epoch)
-		resident = m.CountedMemory()
+		resident, vhosts = m.CountedMemory(), int64(len(m.VHosts()))
 	})
 	free, err := n.diskFree()
 	if err != nil || epoch == 0 {
@@ -215,7 +222,13 @@ func (n *Node) proposeCapacity() {
 		Memory:    uint64(n.limits.VHostCapacity(n.cfg.MessageMemory + n.cfg.SnapshotBytes/4)),
 		Congested: n.congested(),
 	}
-	if cmd.Congested == told.Congested && similar(cmd.Ceiling, told.Ceiling, used) &&
+	// The next snapshot ends this block. Counts overstate fanouts, so the process must be large too.
+	if room := u.messageRoom.Load(); vhosts > 1 && n.outOfMessageRoom() && n.replica.Unsaved() > room/4 {
+		if measured, err := alarm.MemoryUsed(); err == nil && measured > state.MemoryLimit/4*3 {
+			cmd.Backlog = uint64(room / vhosts)
+		}
+	}
+	if cmd.Congested == told.Congested && similar(cmd.Backlog, told.Backlog, 0) && similar(cmd.Ceiling, told.Ceiling, used) &&
 		similar(cmd.Disk, told.Disk, used) && similar(cmd.Memory, told.Memory, resident) {
 		return
 	}
@@ -238,7 +251,18 @@ func diskCapacity(bytes int64) int64 { return max(bytes-min(bytes/4, 64<<20), 0)
 // congested reports whether messages that no snapshot has exceed their share of the memory. A
 // snapshot is then due.
 func (n *Node) congested() bool {
-	return n.replica.MessageMemory() > n.cfg.MessageMemory+n.cfg.SnapshotBytes
+	return n.replica.MessageMemory() > n.cfg.MessageMemory+n.cfg.SnapshotBytes || n.outOfMessageRoom()
+}
+
+func (n *Node) outOfMessageRoom() bool {
+	room := n.usage.messageRoom.Load()
+	return room > 0 && n.replica.MessageMemory() > room
+}
+
+// messageCache returns the memory for messages that are also on disk. It shrinks if memory is scarce,
+// to leave room for new messages.
+func (n *Node) messageCache() int64 {
+	return min(n.cfg.MessageMemory, cmp.Or(n.usage.messageRoom.Load(), math.MaxInt64)/3)
 }
 
 // memoryOverrun reports whether memory has kept growing despite the alarm. The alarm blocks

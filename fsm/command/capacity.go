@@ -11,6 +11,9 @@ type Capacity struct {
 	Ceiling uint64
 	// Disk and Memory are divided into the shares of vhosts; see quota.Capacity.
 	Disk, Memory uint64
+	// Backlog is set while new messages use all the memory that is left for them. Nodes block the
+	// publishers of vhosts with more bytes of messages.
+	Backlog uint64
 	// Congested is set if new messages fill the node's memory faster than it writes them to disk.
 	// Meanwhile dead letters and delayed messages of large backlogs wait.
 	Congested bool
@@ -19,9 +22,10 @@ type Capacity struct {
 func (*Capacity) Kind() Kind { return KindCapacity }
 
 func (m *Capacity) Append(dst []byte) []byte {
-	return appendFlags(appendUint(appendUint(appendUint(dst, m.Ceiling), m.Disk), m.Memory), m.Congested)
+	dst = appendUint(appendUint(appendUint(dst, m.Ceiling), m.Disk), m.Memory)
+	return appendFlags(appendUint(dst, m.Backlog), m.Congested)
 }
 func (m *Capacity) decode(c *cursor) {
-	m.Ceiling, m.Disk, m.Memory = c.uint(), c.uint(), c.uint()
+	m.Ceiling, m.Disk, m.Memory, m.Backlog = c.uint(), c.uint(), c.uint(), c.uint()
 	c.flags(&m.Congested)
 }

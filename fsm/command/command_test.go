@@ -38,7 +38,7 @@ func samples() []Command {
 		&Commit{VHost: "/", Channel: ch, Commands: AppendCommand(nil, &Tick{})},
 		&Upgrade{Version: math.MaxUint64},
 		&SetClockOffset{Offset: -1},
-		&Capacity{Ceiling: 1 << 40, Disk: 1 << 39, Memory: 1 << 29, Congested: true},
+		&Capacity{Ceiling: 1 << 40, Disk: 1 << 39, Memory: 1 << 29, Backlog: 1 << 20, Congested: true},
 		&PolicyPut{VHost: "/", Name: "p", Operator: true, Pattern: "^a", ApplyTo: "queues", Priority: -1, Definition: args},
 		&PolicyClear{VHost: "/", Name: "p", Operator: true},
 		&DelayedCancel{VHost: "/", ID: math.MaxUint64},

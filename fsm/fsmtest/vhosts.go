@@ -111,7 +111,8 @@ func (g *Generator) aboutVHosts() command.Command {
 			return &command.GlobalParameterPut{Name: "max_vhost_unacked", Value: g.pick("1", "3", "1000")}
 		}
 		return &command.Capacity{
-			Ceiling: uint64(g.r.IntN(10_000)), Disk: uint64(g.r.IntN(3) * 10_000), Memory: uint64(g.r.IntN(4) * 30_000), Congested: g.chance(50),
+			Ceiling: uint64(g.r.IntN(10_000)), Disk: uint64(g.r.IntN(3) * 10_000), Memory: uint64(g.r.IntN(4) * 30_000),
+			Backlog: uint64(g.r.IntN(2) * 1000), Congested: g.chance(50),
 		}
 	case 0, 1, 2:
 		return g.putVHost()

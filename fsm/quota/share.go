@@ -5,8 +5,9 @@ import "fmt"
 // A Capacity is what all vhosts together may hold on the smallest node, in counted bytes. A resource
 // with the capacity 0 is not divided.
 type Capacity struct {
-	Disk   int64 // for messages
-	Memory int64 // for topologies and indexes
+	Disk    int64 // for messages
+	Memory  int64 // for topologies and indexes
+	Backlog int64 // for the messages of each vhost; see command.Capacity
 }
 
 const (
@@ -75,7 +76,7 @@ func (a *Account) FullShare() Shortage {
 	switch {
 	case !a.messagesShare().fits(1):
 		return OfDiskShare
-	case !a.memoryShare(a.Index).fits(1):
+	case !a.memoryShare(a.Index).fits(1), a.pool.Backlog > 0 && a.Messages > a.pool.Backlog:
 		return OfMemoryShare
 	}
 	return None

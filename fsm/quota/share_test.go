@@ -95,6 +95,15 @@ func TestFullShareRejectsFanoutsFirst(t *testing.T) {
 	}
 }
 
+func TestLargeBacklogsWaitForMemory(t *testing.T) {
+	pool, all := newAccounts(2)
+	all[0].AddMessages(2*step, 0)
+	all[1].AddMessages(step, 0)
+	if pool.Backlog = step; all[0].FullShare() != OfMemoryShare || all[1].FullShare() != None {
+		t.Errorf("large: %v, small: %v", all[0].FullShare(), all[1].FullShare())
+	}
+}
+
 func TestFullTopologyCanBeDrained(t *testing.T) {
 	_, all := newAccounts(2)
 	a := all[0]

@@ -139,6 +139,13 @@ func (r *Replica) BytesApplied() int64 { return r.total.Load() }
 // MessageMemory returns about how much memory messages use, in bytes.
 func (r *Replica) MessageMemory() int64 { return r.resident.Load() }
 
+// SetMessageMemory changes Config.MessageMemory.
+func (r *Replica) SetMessageMemory(bytes int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.m.SetLimit(bytes)
+}
+
 // Unsaved returns how many bytes of messages the next snapshot must write; see fsm.Machine.Unsaved.
 func (r *Replica) Unsaved() int64 { return r.unsaved.Load() }
 

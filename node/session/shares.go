@@ -1,6 +1,7 @@
 package session
 
 import (
+	"math"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -29,6 +30,17 @@ func (l *Limits) budget() int64 { return l.Memory() / 10 * 9 }
 
 // SetVHostMemory sets what the topologies and indexes of all vhosts use, in bytes.
 func (l *Limits) SetVHostMemory(n int64) { l.vhostMemory.Store(n) }
+
+// MessageRoom returns the memory that connections, topologies and indexes leave for messages. An
+// eighth of the budget stays free for snapshots and garbage.
+func (l *Limits) MessageRoom() int64 {
+	if l.Memory() < minConnectionMemory {
+		return math.MaxInt64 // see VHostCapacity
+	}
+	l.shares.mu.Lock()
+	defer l.shares.mu.Unlock()
+	return max(l.budget()/8*7-l.shares.used.Memory-l.vhostMemory.Load(), l.Memory()/16)
+}
 
 // VHostCapacity returns the memory that connections, or so many bytes of messages, leave for
 // topologies and indexes. It returns 0 for a watermark so low that its purpose is to raise the alarm.

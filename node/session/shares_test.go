@@ -107,6 +107,9 @@ func TestConnectionsAndVHostsHaveOneBudget(t *testing.T) {
 		t.Errorf("messages leave %d MiB", got/mib)
 	}
 	l.SetVHostMemory(630 * mib)
+	if got := l.MessageRoom(); got/mib != 157 {
+		t.Errorf("vhosts leave %d MiB for messages", got/mib)
+	}
 	if open, _ := fill(l, "a", Cost{Memory: mib}); len(open) != 240 {
 		t.Errorf("vhosts leave %d MiB", len(open))
 	}
