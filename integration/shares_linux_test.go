@@ -130,6 +130,8 @@ func TestVHostsFillTheirSharesOfMemory(t *testing.T) {
 	}
 	for _, v := range greedy {
 		v.publishUntilBlocked(t, "memory", 0)
+		n.wantAPI(t, http.StatusServiceUnavailable, http.MethodPost, "exchanges/"+v.vhost+"/amq.default/publish",
+			map[string]any{"properties": map[string]any{}, "routing_key": "q", "payload": "", "payload_encoding": "string"})
 	}
 	bystander.wantUnaffected(t, n)
 	_, peak, err := n.Memory()
