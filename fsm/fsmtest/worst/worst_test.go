@@ -32,7 +32,8 @@ func newSearch(seed uint64, limits bool, goals ...*goal) *search {
 	}
 }
 
-// TestSearch is "make worst". It spends the same time on each scale.
+// TestSearch is "make worst". It spends the same time on each scale. At the last one, it also
+// starts from earlier findings.
 func TestSearch(t *testing.T) {
 	if *searchTime == 0 {
 		t.Skip("needs -time")
@@ -54,6 +55,13 @@ func TestSearch(t *testing.T) {
 	for stage := range stages {
 		if stage > 0 {
 			s.grow()
+		}
+		if stage == stages-1 {
+			for _, file := range replayFiles(t) {
+				for _, goal := range s.goals {
+					s.try(readGenome(t, file), goal)
+				}
+			}
 		}
 		for end := time.Now().Add(*searchTime / time.Duration(stages)); time.Now().Before(end); {
 			s.evolve()
@@ -107,23 +115,32 @@ func TestLimitsDecide(t *testing.T) {
 	}
 }
 
-// TestReplay runs the findings of earlier searches. Times depend on the machine, so it only prints
-// them.
-func TestReplay(t *testing.T) {
+func replayFiles(t *testing.T) []string {
 	files, err := filepath.Glob(*replay)
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no genomes in %s: %v", *replay, err)
 	}
-	for _, file := range files {
+	return files
+}
+
+func readGenome(t *testing.T, file string) genome {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	g, err := parse(string(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return g
+}
+
+// TestReplay runs the findings of earlier searches. Times depend on the machine, so it only prints
+// them.
+func TestReplay(t *testing.T) {
+	for _, file := range replayFiles(t) {
 		t.Run(filepath.Base(file), func(t *testing.T) {
-			text, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			g, err := parse(string(text))
-			if err != nil {
-				t.Fatal(err)
-			}
+			g := readGenome(t, file)
 			o := run(g, conditions{scale: replayScale, limits: *limits, weigh: true})
 			for _, of := range []*goal{timeGoal, timeRatioGoal, costGoal, allocationGoal, allocationRatioGoal, heapGoal} {
 				e := slices.MaxFunc(o.entries, func(a, b sample) int { return cmp.Compare(of.score(&o, a), of.score(&o, b)) })
