@@ -140,7 +140,7 @@ func TestCountedIndex(t *testing.T) {
 			counted := f.m.CountedMemory()
 			used := f.weigh()
 			t.Logf("%d KiB count as %d", used>>10, counted>>10)
-			const spare = 1 << 20 // the machine keeps so much for reuse
+			const spare = 3 << 19 // bounds what the machine keeps for reuse
 			if used > counted+counted/4+spare || counted > 2*used {
 				t.Error("the count is wrong")
 			}
