@@ -244,9 +244,9 @@ func similar(now, old uint64, used int64) bool {
 }
 
 // diskCapacity returns what vhosts may divide of the bytes that fit a disk before its alarm. The rest
-// is for publishes that are on their way when a vhost is blocked. It returns 0 if even a node without
-// messages would have the alarm.
-func diskCapacity(bytes int64) int64 { return max(bytes-min(bytes/4, 64<<20), 0) }
+// is for publishes that are on their way when a vhost is blocked, and for the log's growth during a
+// snapshot. It returns 0 if even a node without messages would have the alarm.
+func diskCapacity(bytes int64) int64 { return max(bytes-min(bytes/4, 128<<20), 0) }
 
 // congested reports whether messages that no snapshot has exceed their share of the memory. A
 // snapshot is then due.
