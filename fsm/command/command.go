@@ -228,7 +228,8 @@ type Get struct {
 // ignored.
 //
 // ByteLimit does the same for their bytes (see Effect.ConsumerBytes), unless it is 0. The delivery
-// that reaches it may exceed it, so every message fits.
+// that reaches it may exceed it, so every message fits. A message above LargeMessage may have to
+// wait for that, while other consumers of the vhost exceed their limits by too much.
 //
 // A session delivers from streams itself. It sends a Credit every few seconds, so that the machine
 // can count the deliveries. The limit is the prefetch at first, and each settled delivery adds one.
@@ -239,6 +240,9 @@ type Credit struct {
 	ByteLimit uint64
 	Delivered uint64 // since the consumer began, if it reads a stream
 }
+
+// LargeMessage is the size in bytes up to which a message never waits to exceed a ByteLimit.
+const LargeMessage = 64 << 10
 
 // Qos sets the channel-wide prefetch: basic.qos with global=true. The consumers'
 // own prefetch is part of Consume. 0: no limit.

@@ -336,6 +336,11 @@ func (q *Queue) Recount(n *quota.Counts) bool {
 	}
 	n.Entities += q.memory()
 	n.Unacked += int64(q.unacked)
+	for _, c := range q.consumers {
+		if !c.gone {
+			n.Excess += c.excess()
+		}
+	}
 	n.Messages += sum.bytes
 	n.Index += sum.index
 	if q.dedup != nil {

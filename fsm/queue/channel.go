@@ -79,7 +79,8 @@ func (ch *Channel) Move(owner command.Owner) {
 	ch.Owner = owner
 	ch.store.Meter.Charge(meter.Step, len(ch.consumers))
 	for _, c := range ch.consumers {
-		c.Delivered, c.Limit, c.Bytes, c.ByteLimit = 0, 0, 0, 0
+		c.Delivered, c.Limit = 0, 0
+		c.setBytes(0, 0)
 		if !c.gone {
 			c.Queue.away += ch.away() - was
 		}

@@ -31,6 +31,7 @@ type Consumer struct {
 
 	gone       bool      // cancelled, but has unsettled deliveries
 	throttled  *due.Item // nil: it is not; see throttle.go
+	heldBack   int64     // since when it waits to exceed its credit; 0: it does not
 	waiting    bool      // in a level of the queue
 	prev, next *Consumer
 }
@@ -137,6 +138,7 @@ func (q *Queue) assign(sink Sink) (again bool) {
 		}
 		c := q.levels[0].head
 		if c.unacked > 0 && c.throttled == nil && !q.account.MayHoldMore() {
+			c.heldBack = 0
 			c.throttle()
 		}
 		if !c.open() {
@@ -145,6 +147,10 @@ func (q *Queue) assign(sink Sink) (again bool) {
 			continue
 		}
 		if q.expireHead() {
+			continue
+		}
+		if c.mustHoldBack() {
+			c.holdBack()
 			continue
 		}
 		q.deliver(c, sink)
@@ -165,17 +171,18 @@ const deliveryOverhead = 256
 // deliver delivers the first message to a consumer.
 func (q *Queue) deliver(c *Consumer, sink Sink) {
 	c.Delivered++
+	c.heldBack = 0
 	epoch := c.Channel.Owner.Epoch
 	if c.Spec.NoAck {
 		h := q.popHead(epoch)
-		c.Bytes += deliveryOverhead + uint64(h.Size)
+		c.setBytes(c.Bytes+deliveryOverhead+uint64(h.Size), c.ByteLimit)
 		q.DeliveredAuto++
 		q.handedOut(&h)
 		sink.Deliver(c, 0, h)
 		return
 	}
 	n, h := q.unackHead(epoch)
-	c.Bytes += deliveryOverhead + uint64(h.Size)
+	c.setBytes(c.Bytes+deliveryOverhead+uint64(h.Size), c.ByteLimit)
 	q.Delivered++
 	q.handedOut(&h)
 	if c.Delivered == 1 {
@@ -226,6 +233,7 @@ func (c *Consumer) join() {
 func (c *Consumer) countLive(n int) {
 	q := c.Queue
 	q.live += n
+	q.account.Excess += int64(n) * c.excess()
 	q.away += n * c.Channel.away()
 	if c.Spec.Exclusive {
 		q.exclusive += n
@@ -271,6 +279,7 @@ func (c *Consumer) forget() {
 func (c *Consumer) orphan() {
 	if !c.gone {
 		c.gone = true
+		c.Queue.account.Excess -= c.excess()
 		shrink.Delete(&c.Channel.tags, &c.Channel.tagsPeak, c.Spec.Tag)
 	}
 	c.waiting, c.prev, c.next = false, nil, nil
@@ -348,8 +357,29 @@ func (c *Consumer) Credit(m *command.Credit) {
 	if c.Queue.stream != nil {
 		c.read(m)
 	} else if m.Limit > c.Limit || m.ByteLimit > c.ByteLimit {
-		c.Limit, c.ByteLimit = max(c.Limit, m.Limit), max(c.ByteLimit, m.ByteLimit)
+		c.Limit = max(c.Limit, m.Limit)
+		c.setBytes(c.Bytes, max(c.ByteLimit, m.ByteLimit))
+		if c.heldBack != 0 { // the message may fit now
+			c.unthrottle()
+		}
 		c.wake()
+	}
+}
+
+// excess returns how many bytes the consumer was sent beyond its credit.
+func (c *Consumer) excess() int64 {
+	if c.ByteLimit == 0 || c.Bytes <= c.ByteLimit {
+		return 0
+	}
+	return int64(c.Bytes - c.ByteLimit)
+}
+
+// setBytes changes Bytes and ByteLimit, and counts the excess in the vhost's account.
+func (c *Consumer) setBytes(bytes, limit uint64) {
+	before := c.excess()
+	c.Bytes, c.ByteLimit = bytes, limit
+	if !c.gone {
+		c.Queue.account.Excess += c.excess() - before
 	}
 }
 

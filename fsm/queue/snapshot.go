@@ -236,6 +236,7 @@ func (ch *Channel) WriteConsumers(w, lines *encoding.Writer) {
 		w.Uint(c.Delivered)
 		w.Uint(c.ByteLimit)
 		w.Uint(c.Bytes)
+		w.Uint(uint64(c.heldBack))
 		w.Flags(c.gone, c.expired, c.throttled != nil)
 		if c.waiting && c.prev == nil {
 			for ; c != nil; c = c.next {
@@ -254,6 +255,7 @@ func (l *Loader) Consumers(r *encoding.Reader, ch *Channel) {
 		c.Priority = int64(r.Uint())
 		c.Limit, c.Delivered = r.Uint(), r.Uint()
 		c.ByteLimit, c.Bytes = r.Uint(), r.Uint()
+		c.heldBack = int64(r.Bounded(maxNumber))
 		flags := r.Flags(flagGone | flagExpired | flagThrottled)
 		c.gone, c.expired = flags&flagGone != 0, flags&flagExpired != 0
 		c.own = ownTimeout(&c.Spec)

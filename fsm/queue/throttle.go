@@ -1,48 +1,87 @@
 package queue
 
 import (
+	"math"
 	"slices"
 	"strings"
 
+	"warren/fsm/command"
 	"warren/fsm/internal/due"
+	"warren/fsm/meter"
 )
 
 // A consumer with unsettled deliveries is throttled while its vhost may not hold more. It resumes
 // when it settles one, or when the vhost has room again. Then the oldest throttled consumer is due
 // at once, so the vhost resumes one after the other as background work.
+//
+// A consumer is also throttled, or held back, if its next message is large and exceeds its credit,
+// while the vhost has too much such excess. Otherwise a node would load a large message for each
+// consumer that does not read. These consumers resume in the order in which they began to wait.
 
-// A throttledSet holds the throttled consumers of a vhost. It is never empty.
+// A throttledSet holds the consumers of a vhost that are throttled for one reason. It is never empty.
 type throttledSet struct {
-	vhost string
+	vhost    string
+	heldBack bool
 	due.Index
 }
 
 func (x *throttledSet) oldest() *Consumer {
-	first, _ := x.First(0)
+	first, _ := x.First(math.MaxInt64)
 	return (*Consumer)(first.(*throttled))
 }
 
 // throttled is a consumer in a throttledSet.
 type throttled Consumer
 
-// Due implements due.Timed. All have the same time, so their ids order them.
-func (*throttled) Due() (int64, bool) { return 0, true }
+// Due implements due.Timed. Ids order consumers with the same time.
+func (c *throttled) Due() (int64, bool) { return c.heldBack, true }
 
-// findSet returns the place of the consumer's vhost in Store.throttled.
-func (c *Consumer) findSet() (at int, found bool) {
+// findSet returns the place of a set of the consumer's vhost in Store.throttled.
+func (c *Consumer) findSet(heldBack bool) (at int, found bool) {
 	return slices.BinarySearchFunc(c.Queue.store.throttled, c.Group(), func(x *throttledSet, vhost string) int {
-		return strings.Compare(x.vhost, vhost)
+		switch {
+		case x.vhost != vhost || x.heldBack == heldBack:
+			return strings.Compare(x.vhost, vhost)
+		case heldBack:
+			return -1
+		}
+		return 1
 	})
 }
 
 func (c *Consumer) throttle() {
 	s := c.Queue.store
-	at, found := c.findSet()
+	at, found := c.findSet(c.heldBack != 0)
 	if !found {
-		s.throttled = slices.Insert(s.throttled, at, &throttledSet{vhost: c.Group()})
+		s.throttled = slices.Insert(s.throttled, at, &throttledSet{vhost: c.Group(), heldBack: c.heldBack != 0})
 	}
 	c.throttled = new(due.Item)
-	s.throttled[at].Wake(c.throttled, (*throttled)(c), c.ID, 0)
+	s.throttled[at].Wake(c.throttled, (*throttled)(c), c.ID, c.heldBack)
+}
+
+// mustHoldBack reports whether the consumer has to wait for the first message of its queue.
+func (c *Consumer) mustHoldBack() bool {
+	q := c.Queue
+	if c.ByteLimit == 0 {
+		return false
+	}
+	at, slot := q.head()
+	size := uint64(wholeSize(q.messages.chunks[at], slot))
+	if size <= command.LargeMessage || c.Bytes+size <= c.ByteLimit {
+		return false
+	}
+	_, othersWait := c.findSet(true)
+	return othersWait && c.heldBack == 0 || !q.account.MayExceedCredit()
+}
+
+// holdBack throttles the consumer. It keeps its place if it has resumed in vain.
+func (c *Consumer) holdBack() {
+	s := c.Queue.store
+	s.Meter.Charge(meter.Copy, 1)
+	if c.heldBack == 0 {
+		c.heldBack = max(s.now, 1)
+	}
+	c.throttle()
 }
 
 func (c *Consumer) unthrottle() {
@@ -52,17 +91,18 @@ func (c *Consumer) unthrottle() {
 	c.throttled.Remove()
 	c.throttled = nil
 	s := c.Queue.store
-	if at, _ := c.findSet(); s.throttled[at].Len() == 0 {
+	if at, _ := c.findSet(c.heldBack != 0); s.throttled[at].Len() == 0 {
 		s.throttled = slices.Delete(s.throttled, at, at+1)
 	}
 }
 
 // mayResume reports whether the consumer is the next one to resume, and its vhost has room.
 func (c *Consumer) mayResume() bool {
-	if c.throttled == nil || !c.Queue.account.MayHoldMore() {
+	a, heldBack := c.Queue.account, c.heldBack != 0
+	if c.throttled == nil || heldBack && !a.MayExceedCredit() || !heldBack && !a.MayHoldMore() {
 		return false
 	}
-	at, _ := c.findSet()
+	at, _ := c.findSet(heldBack)
 	return c.Queue.store.throttled[at].oldest() == c
 }
 

@@ -23,6 +23,7 @@ type Counts struct {
 	Index    int64 // memory that messages keep while they are on disk
 
 	Unacked int64 // number of messages; each one has a delivery in memory
+	Excess  int64 // bytes that consumers were sent beyond their credit; see command.Credit
 }
 
 // A Pool is what the accounts of one machine share.

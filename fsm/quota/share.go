@@ -41,6 +41,15 @@ func (a *Account) memoryShare(used int64) Gauge {
 	return Gauge{used, a.pool.share(a.pool.Memory, a.pool.Resident-own, own-used), true}
 }
 
+// excessPart is the divisor of the capacity for memory that bounds the Excess of one vhost.
+const excessPart = 4
+
+// MayExceedCredit reports whether another consumer may get a large message beyond its credit. Like a
+// share, this does not limit a sole vhost.
+func (a *Account) MayExceedCredit() bool {
+	return a.pool.Memory == 0 || a.pool.VHosts < 2 || a.Excess <= a.pool.Memory/excessPart
+}
+
 // lower returns the gauge with the lower limit.
 func (g Gauge) lower(other Gauge) Gauge {
 	if other.Limit < g.Limit {

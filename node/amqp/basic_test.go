@@ -928,3 +928,29 @@ func TestCloseWithoutQuorum(t *testing.T) {
 		}
 	})
 }
+
+// The machine counts a large delivery beyond the window until it gets credit for it.
+func TestLargeDeliveryEarnsCreditWhenWritten(t *testing.T) {
+	inBubble(t, func(t *testing.T, k *cluster) {
+		p, maker := k.connect().login().open(1), k.connect().login().open(1)
+		maker.declare(1, "q")
+		call[*protocol.BasicConsumeOk](p, 1, &protocol.BasicConsume{Queue: "q", NoAck: true})
+		slow := make(chan struct{})
+		p.slow.Store(&slow)
+		for range 3 {
+			maker.publish(1, "", "q", strings.Repeat("x", 2<<20))
+		}
+		maker.flush()
+		synctest.Wait()
+		if credits, ready := k.count(command.KindCredit), k.queue("q").Ready; credits != 0 || ready != 2 {
+			t.Errorf("%d credits and %d ready messages for a client that does not read", credits, ready)
+		}
+		close(slow)
+		for range 3 {
+			receive[*protocol.BasicDeliver](p, 1)
+			p.content(1)
+		}
+		p.bye()
+		maker.bye()
+	})
+}

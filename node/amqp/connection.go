@@ -89,6 +89,8 @@ type connection struct {
 	lastStream uint64      // number of the newest one
 	countAt    time.Time   // see countStreams; zero: there is nothing to count
 
+	owed owedCredit // set while the output drains
+
 	buffered  int    // bytes of incomplete messages and open transactions
 	listBytes int    // sum over its channels
 	publisher bool   // has published

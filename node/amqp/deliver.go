@@ -26,7 +26,29 @@ func (ch *channel) deliver(n *session.Notice) {
 	ch.countDelivery(n.Ordinal, n.Redelivered, session.CountDelivered, session.CountDeliveredAuto)
 	ch.c.out.Deliver(ch.Number, k.tag, ch.nextTag(n.Ordinal), n.Redelivered, m.Exchange, m.Key)
 	ch.sendContent(k.queue, m, n.Redelivered, withCounts(m.Properties, n.Acquired, n.Failed))
-	if ch.c.s.Deliver(&k.window, n) {
+	exceeds := k.window.Exceeds(n)
+	if raised := ch.c.s.Deliver(&k.window, n); exceeds {
+		ch.c.out.draining, ch.c.owed = true, owedCredit{ch, k}
+	} else if raised {
+		ch.raiseCredit(k)
+	}
+}
+
+// An owedCredit names the consumer that gets credit once the output has drained. See
+// session.Window.Exceeds.
+type owedCredit struct {
+	ch *channel
+	k  *consumer
+}
+
+// sendOwedCredit ends the draining of the output if everything is written.
+func (c *connection) sendOwedCredit() {
+	if !c.out.drained() {
+		return
+	}
+	ch, k := c.owed.ch, c.owed.k
+	c.out.draining, c.owed = false, owedCredit{}
+	if c.state == stateRunning && ch.open && ch.consumers[k.tag] == k {
 		ch.raiseCredit(k)
 	}
 }

@@ -151,9 +151,10 @@ type output struct {
 	toWriter chan *protocol.Writer
 	written  chan written
 
-	writing int  // size of the buffer that the writer goroutine got last
-	answers int  // bytes that frames of the client have caused, not notices
-	quiet   bool // nothing was written since the last tick
+	writing  int  // size of the buffer that the writer goroutine got last
+	answers  int  // bytes that frames of the client have caused, not notices
+	quiet    bool // nothing was written since the last tick
+	draining bool // it counts as full until everything is written
 }
 
 type written struct {
@@ -219,7 +220,10 @@ func (o *output) size() int {
 }
 
 // full reports whether so much waits to be written that no delivery may be added.
-func (o *output) full() bool { return o.Buffered() >= maxUnwritten }
+func (o *output) full() bool { return o.draining || o.Buffered() >= maxUnwritten }
+
+// drained reports whether draining may end.
+func (o *output) drained() bool { return o.draining && o.idle() }
 
 // idle reports whether everything is written.
 func (o *output) idle() bool { return o.spare != nil && o.Buffered() == 0 }

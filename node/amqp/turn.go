@@ -82,6 +82,9 @@ func (c *connection) takeTurn(b *burst) (room <-chan struct{}, ended bool) {
 	if c.out.flush() && (full || c.in.waiting() || c.handled < len(c.notices)) {
 		c.s.Work(c.work) // there is room again for what did not fit
 	}
+	if c.out.drained() {
+		c.s.Wake()
+	}
 	c.excuse()
 	c.reportBuffers()
 	c.s.Proposer.Send()
@@ -124,6 +127,7 @@ func (c *connection) linger() {
 func (c *connection) work() {
 	c.s.BeginTurn()
 	c.flow.BeginTurn()
+	c.sendOwedCredit()
 	c.handleNotices()
 	c.handleFrames()
 	c.deliverStreams()

@@ -85,6 +85,7 @@ type connection struct {
 
 	notices []session.Notice // taken from the session
 	handled int              // of them
+	owed    *consumer        // gets credit once the output has drained
 
 	scratch *scratch // during a turn
 
@@ -258,6 +259,7 @@ func (c *connection) handleAll() {
 	c.s.BeginTurn()
 	c.flow.BeginTurn()
 	for again := true; again; {
+		c.sendOwedCredit()
 		c.handleNotices()
 		stalled := c.stalled()
 		c.handlePackets()
@@ -274,7 +276,7 @@ func (c *connection) handleAll() {
 			go c.write(w)
 		}
 		again = w != nil && (c.waiting || c.handled < len(c.notices) || c.resuming || len(c.retrievals) > 0) // there is room again
-		again = again || stalled && !c.stalled()
+		again = again || stalled && !c.stalled() || c.out.drained()
 	}
 	c.s.EndTurn()
 	c.excuse()

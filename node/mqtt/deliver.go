@@ -28,7 +28,23 @@ func (c *connection) delivered(n *session.Notice) {
 	if !c.send(k, n, false) && n.Ordinal > 0 {
 		c.gather(n.Ordinal, command.Ack)
 	}
-	if c.s.Deliver(&k.window, n) {
+	exceeds := k.window.Exceeds(n)
+	if raised := c.s.Deliver(&k.window, n); exceeds {
+		c.out.draining, c.owed = true, k
+	} else if raised {
+		c.raiseCredit(k)
+	}
+}
+
+// sendOwedCredit ends the draining of the output if everything is written. See
+// session.Window.Exceeds.
+func (c *connection) sendOwedCredit() {
+	if !c.out.drained() {
+		return
+	}
+	k := c.owed
+	c.out.draining, c.owed = false, nil
+	if c.state == stateRunning && c.consumer(k.tag) == k {
 		c.raiseCredit(k)
 	}
 }

@@ -194,3 +194,19 @@ func TestCopiesOfRetainedMessagesWait(t *testing.T) {
 		t.Errorf("%d copies after a result", p.commands)
 	}
 }
+
+func TestLargeDeliveryEarnsCreditWhenWritten(t *testing.T) {
+	p := new(countingProposer)
+	c := enter(t, new(session.Limits), "a", p)
+	c.consumers = append(c.consumers, &consumer{tag: tagQoS0, window: c.newWindow(tagQoS0)})
+	const size = 2 << 20
+	c.out.writing = true
+	c.delivered(&session.Notice{Tag: tagQoS0, ConsumerBytes: size, Message: &command.Message{Key: []byte("a"), Body: make([]byte, size)}})
+	if c.sendOwedCredit(); p.commands != 0 || !c.stalled() {
+		t.Errorf("during the write: %d commands, stalled %t", p.commands, c.stalled())
+	}
+	c.out.writing = false
+	if c.sendOwedCredit(); p.commands != 1 || c.stalled() {
+		t.Errorf("after the write: %d commands, stalled %t", p.commands, c.stalled())
+	}
+}

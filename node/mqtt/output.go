@@ -26,6 +26,8 @@ type output struct {
 	sending int  // size of that goroutine's writer
 	answers int  // bytes that packets of the client have caused, not notices
 	err     error
+
+	draining bool // it counts as full until everything is written
 }
 
 var writers = sync.Pool{New: func() any { return new(buffer.Writer) }}
@@ -61,7 +63,10 @@ func (o *output) size() int {
 }
 
 // full reports whether so much waits to be written that no delivery may be added.
-func (o *output) full() bool { return o.buffered() >= maxUnwritten }
+func (o *output) full() bool { return o.draining || o.buffered() >= maxUnwritten }
+
+// drained reports whether draining may end.
+func (o *output) drained() bool { return o.draining && o.idle() }
 
 // idle reports whether everything is written.
 func (o *output) idle() bool { return !o.writing && o.buffered() == 0 }

@@ -38,6 +38,13 @@ func (s *Session) NewWindow(prefetch uint32) Window {
 	return w
 }
 
+// Exceeds reports whether a delivery is large and beyond the window. The protocol then sends no
+// credit until it has written the message, so that the machine counts it for as long as the node
+// holds it. Call Exceeds before Deliver.
+func (w *Window) Exceeds(n *Notice) bool {
+	return n.ConsumerBytes > w.ByteLimit && n.Message.Size() > command.LargeMessage
+}
+
 // Deliver counts a delivery. It reports whether half of the window is used, and the limits were
 // raised.
 func (s *Session) Deliver(w *Window, n *Notice) (raised bool) {
