@@ -194,7 +194,7 @@ func newNode(cfg Config, id string, node uuid.UUID) *Node {
 	n.clock = n.newClock()
 	n.shovels = leader.NewShovels(leader.ShovelsConfig{
 		Broker: broker{n}, Node: id, NodeName: cfg.NodeName, Version: cfg.Version, Grace: cfg.NodeGrace, Logger: n.log,
-		Budget: shovel.NewBudget(n.limits.Bytes), Reserve: n.reserveShovel,
+		Budget: shovel.NewBudget(n.limits.Bytes, n.limits.ConnectionMemory), Reserve: n.reserveShovel,
 		LoopbackUsers: cfg.LoopbackUsers,
 	})
 	n.version.Store(1)

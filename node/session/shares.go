@@ -84,6 +84,17 @@ type share struct {
 // their vhost.
 func (l *Limits) Refused() uint64 { return l.shares.refused.Load() }
 
+// ConnectionMemory returns the counted memory of a vhost's connections, channels, consumers and
+// shovels.
+func (l *Limits) ConnectionMemory(vhost string) int64 {
+	l.shares.mu.Lock()
+	defer l.shares.mu.Unlock()
+	if own := l.shares.byVHost[vhost]; own != nil {
+		return own.used.Memory
+	}
+	return 0
+}
+
 // Reserve counts a cost against a vhost's share until release is called.
 func (l *Limits) Reserve(vhost string, c Cost) (release func(), refusal *command.Error) {
 	own, refusal := l.reserve(vhost, c)

@@ -28,8 +28,13 @@ func messageCost(header int, body int64) int64 { return 512 + 16*int64(header) +
 // The shovels of a vhost may use twice as much as they leave free, so they cannot starve those of
 // other vhosts. Beyond a third of the budget each holds only one message, so a blocked shovel leaves
 // room for the others of its vhost.
+//
+// A quarter of the memory of a vhost's connections counts against its share, because the node has no
+// room for both in full: it copies each message again when a shovel publishes it. One message always
+// fits.
 type Budget struct {
-	limit func() int64
+	limit       func() int64
+	connections func(vhost string) int64
 
 	mu      sync.Mutex
 	used    int64
@@ -37,9 +42,10 @@ type Budget struct {
 	freed   chan struct{} // closed when bytes are released; nil while no shovel waits
 }
 
-// NewBudget returns a budget of as many bytes as limit returns; 0: the default.
-func NewBudget(limit func() int64) *Budget {
-	return &Budget{limit: limit, byVHost: make(map[string]int64)}
+// NewBudget returns a budget of as many bytes as limit returns; 0: the default. connections returns
+// the memory of a vhost's connections, and may be nil.
+func NewBudget(limit func() int64, connections func(vhost string) int64) *Budget {
+	return &Budget{limit: limit, connections: connections, byVHost: make(map[string]int64)}
 }
 
 func (b *Budget) bytes() int64 {
@@ -138,7 +144,13 @@ func (h *holding) fits(cost int64) bool {
 	if h.bytes > 0 && (h.bytes+cost > maxReadAhead || own > limit/3) {
 		return false
 	}
-	return more <= 0 || own <= 2*(limit-b.used-more)
+	if more <= 0 {
+		return true
+	}
+	if own > cost && b.connections != nil && own+b.connections(h.vhost)/4 > b.largest() {
+		return false
+	}
+	return own <= 2*(limit-b.used-more)
 }
 
 // release stops counting the oldest message.

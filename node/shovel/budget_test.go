@@ -27,7 +27,7 @@ func hoard(t *testing.T, b *Budget, vhost string, cost int64) (*holding, *atomic
 func TestBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const mib = 1 << 20
-		b := NewBudget(func() int64 { return 150 * mib })
+		b := NewBudget(func() int64 { return 150 * mib }, nil)
 		first, count := hoard(t, b, "a", mib)
 		if count.Load() != maxReadAhead/mib {
 			t.Errorf("one shovel holds %d MiB", count.Load())
@@ -70,7 +70,7 @@ func TestLargeMessages(t *testing.T) {
 		m.out.Write(settled(methodAck, confirmed, false))
 	}
 	w := between(t, src, dest, `,"src-delete-after":20`)
-	b := NewBudget(func() int64 { return 3 * size })
+	b := NewBudget(func() int64 { return 3 * size }, nil)
 	w.cfg.Budget = b
 	if err := run(t, w); err != nil || len(dest.all(60, 40)) != messages {
 		t.Fatalf("%d messages moved: %v", len(dest.all(60, 40)), err)
@@ -79,5 +79,22 @@ func TestLargeMessages(t *testing.T) {
 	defer b.mu.Unlock()
 	if b.used != 0 {
 		t.Errorf("%d bytes still count", b.used)
+	}
+}
+
+func TestConnectionsShrinkTheShareOfTheirVHost(t *testing.T) {
+	b := NewBudget(func() int64 { return 300 }, func(vhost string) int64 { return map[string]int64{"crowded": 800}[vhost] })
+	for _, tt := range []struct {
+		vhost string
+		want  int
+	}{{"crowded", 1}, {"other", 4}} {
+		got := 0
+		for b.newHolding(tt.vhost).fits(40) {
+			b.add(tt.vhost, 40)
+			got++
+		}
+		if got != tt.want {
+			t.Errorf("the shovels of vhost %s hold %d messages, want %d", tt.vhost, got, tt.want)
+		}
 	}
 }

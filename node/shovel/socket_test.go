@@ -245,7 +245,7 @@ func FuzzSocket(f *testing.F) {
 			theirs.Write(b)
 			theirs.Close()
 		}()
-		s := newSocket(ours, NewBudget(func() int64 { return 0 }).newHolding("/"))
+		s := newSocket(ours, NewBudget(func() int64 { return 0 }, nil).newHolding("/"))
 		s.messages.Store(2)
 		s.published.Store(2)
 		var got []byte

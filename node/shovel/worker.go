@@ -68,7 +68,7 @@ func New(s *Shovel, cfg Config) *Worker {
 		cfg.Logger = slog.Default()
 	}
 	if cfg.Budget == nil {
-		cfg.Budget = NewBudget(func() int64 { return defaultBudget })
+		cfg.Budget = NewBudget(func() int64 { return defaultBudget }, nil)
 	}
 	w := &Worker{shovel: s, cfg: cfg, log: cfg.Logger.With("shovel", s.Name, "vhost", s.VHost)}
 	w.status = Status{State: Starting, Remaining: Never, Changed: time.Now()}
