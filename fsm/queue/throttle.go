@@ -18,7 +18,7 @@ import (
 // while the vhost has too much such excess. Otherwise a node would load a large message for each
 // consumer that does not read. These consumers resume in the order in which they began to wait.
 
-// A throttledSet holds the consumers of a vhost that are throttled for one reason. It is never empty.
+// A throttledSet holds the consumers of a vhost that wait for one reason. It is never empty.
 type throttledSet struct {
 	vhost    string
 	heldBack bool

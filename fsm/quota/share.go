@@ -44,8 +44,8 @@ func (a *Account) memoryShare(used int64) Gauge {
 // excessPart is the divisor of the capacity for memory that bounds the Excess of one vhost.
 const excessPart = 4
 
-// MayExceedCredit reports whether another consumer may get a large message beyond its credit. Like a
-// share, this does not limit a sole vhost.
+// MayExceedCredit reports whether another consumer may get a large message beyond its credit. Like
+// a share, this does not limit a sole vhost.
 func (a *Account) MayExceedCredit() bool {
 	return a.pool.Memory == 0 || a.pool.VHosts < 2 || a.Excess <= a.pool.Memory/excessPart
 }

@@ -29,9 +29,9 @@ func messageCost(header int, body int64) int64 { return 512 + 16*int64(header) +
 // other vhosts. Beyond a third of the budget each holds only one message, so a blocked shovel leaves
 // room for the others of its vhost.
 //
-// A quarter of the memory of a vhost's connections counts against its share, because the node has no
-// room for both in full: it copies each message again when a shovel publishes it. One message always
-// fits.
+// A quarter of the memory of a vhost's connections counts against its share, because the node has
+// no room for both in full: it copies each message again when a shovel publishes it. One message
+// always fits.
 type Budget struct {
 	limit       func() int64
 	connections func(vhost string) int64
