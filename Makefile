@@ -9,6 +9,12 @@ BASE ?= debian:trixie-slim
 # How long "make fuzz" runs each fuzz target.
 FUZZTIME ?= 10s
 
+# All targets compile as a release does, so they share one build cache and need no C compiler.
+export CGO_ENABLED = 0
+export GOFLAGS += -buildvcs=false -trimpath
+# The integration tests choose ports and measure load, so no two targets run at once.
+.NOTPARALLEL:
+
 .DEFAULT_GOAL := help
 .PHONY: help
 help: ## list the targets
@@ -33,21 +39,36 @@ lint: ## gofmt, go vet, staticcheck; generated files are up to date
 	before=$$(sums); go generate ./... || exit 1; \
 	if [ "$$before" != "$$(sums)" ]; then echo "generated files were not up to date: commit what make gen changes"; exit 1; fi
 
+# Each test runs in exactly one of "test" and "test-extended": one skips the names that the other runs.
+space := $(subst ,, )
+EXTENDED = '^($(subst $(space),|,$(filter Test%,$(shell cat integration/extended.txt))))$$'
+UNIT = $(filter-out warren/integration%,$(shell go list ./...))
+# "make lint" runs go vet.
+GOTEST = go test -vet=off
+INTEGRATION = WARREN_BIN='$(CURDIR)/bin' $(GOTEST) -count=1 -timeout 25m -p 1 -parallel 4
+
 .PHONY: test
-test: unit integration ## all tests; installs docker and clients on Debian when they are missing
+test: unit build ## tests that need only Go, real clusters included; about five minutes
+	@echo go test ./integration/..., without the extended tests
+	@$(INTEGRATION) -skip $(EXTENDED) ./integration/...
+
+.PHONY: test-all
+test-all: test test-extended ## all tests; as root on Debian, installs docker and other languages' clients
+
+.PHONY: test-extended
+test-extended: build setup chart ## only what test-all adds: integration/extended.txt and the Helm chart
+	@echo go test ./integration/..., the extended tests
+	@$(INTEGRATION) -run $(EXTENDED) ./integration/...
 
 .PHONY: unit
-unit: chart ## tests of the packages
-	go test -buildvcs=false -timeout 10m $$(go list ./... | grep -v /integration)
+unit: ## only the tests of the packages
+	@echo go test ./..., without integration
+	@$(GOTEST) -timeout 15m $(UNIT)
 
 # A module of its own keeps Helm's dependencies out of go.mod.
 .PHONY: chart
 chart: ## tests of the Helm chart; CHART_ARGS=-update renders deploy/kubernetes again
-	go -C deploy/helm test -buildvcs=false . $(CHART_ARGS)
-
-.PHONY: integration
-integration: build setup ## tests with real processes and clients, compose included
-	WARREN_BIN=$(CURDIR)/bin go test -buildvcs=false -count=1 -timeout 25m -p 1 -parallel 4 ./integration/...
+	go -C deploy/helm test -vet=off . $(CHART_ARGS)
 
 # Variables of integration/chaos; see its doc.go.
 CHAOS_TIME ?= 10m
@@ -66,9 +87,16 @@ WORST_TIME ?= 10m
 worst: ## search the state machine for its worst cases for WORST_TIME=10m; WORST_ARGS="-seed 1"
 	go test -buildvcs=false -count=1 -v -timeout 0 -run '^TestSearch$$' ./fsm/fsmtest/worst -time $(WORST_TIME) $(WORST_ARGS)
 
+RACE = $(filter-out warren/fsm%,$(UNIT))
 .PHONY: race
 race: ## tests of the packages but fsm, which knows no goroutine, under the race detector (needs a C compiler)
-	CGO_ENABLED=1 go test -buildvcs=false -race -timeout 15m $$(go list ./... | grep -v -e /integration -e /fsm)
+	@CGO_ENABLED=1 $(GOTEST) -race -timeout 15m $(RACE)
+
+# Compiles what "chart" and "race" will need; .ci/run does so while other tests wait.
+.PHONY: precompile
+precompile:
+	go -C deploy/helm list -export -test . >/dev/null
+	@CGO_ENABLED=1 go list -race -export -test $(RACE) >/dev/null
 
 .PHONY: fuzz
 fuzz: ## run each fuzz target for FUZZTIME (10s)

@@ -13,7 +13,9 @@ if answers; then
 fi
 if ((EUID != 0)); then
   echo "No docker engine answers. Start it (systemctl start docker), or allow this user to use it." >&2
-  exit 1
+  [[ -z ${CI:-} ]] || exit 1
+  echo "Tests that need it are skipped."
+  exit 0
 fi
 
 # An engine cannot do without control groups; some sandboxes come without.

@@ -1,9 +1,7 @@
 #!/usr/bin/env bash
-# Makes sure that the machine has what the tests run with: docker and docker-compose, npm, and
-# Debian's amqp-tools, mosquitto-clients, python3-pika, python3-kombu, python3-celery,
-# python3-paho-mqtt, ruby-bunny and chromium, and rabbitmqadmin. It installs what is missing on
-# Debian or Ubuntu as root. Elsewhere it says what to install, and fails only in CI: tests skip what
-# they lack.
+# Makes sure that the machine has what "make test-all" needs: docker, a browser, HAProxy and the
+# clients of other languages. It installs what is missing on Debian or Ubuntu as root. Elsewhere it
+# says what to install, and fails only in CI: tests skip what they lack.
 set -euo pipefail
 
 missing=()
@@ -39,6 +37,14 @@ need ruby-bunny ruby -e "require 'bunny'"
 need debootstrap have debootstrap
 need npm have npm
 need chromium have chromium
+need curl have curl
+need e2fsprogs have mkfs.ext4
+need systemd have systemd-analyze
+need haproxy have haproxy
+need default-jdk-headless javac -version
+need librabbitmq-client-java test -e /usr/share/java/amqp-client.jar
+need php-cli have php
+need php-amqplib test -e /usr/share/php/PhpAmqpLib/autoload.php
 
 # RabbitMQ's client of the HTTP API is one file of its server's package, which need not be installed for it.
 have rabbitmqadmin || missing+=(rabbitmqadmin)

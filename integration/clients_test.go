@@ -26,6 +26,7 @@ func urlList(nodes ...*node) string {
 // pythonWith finds an interpreter that has a module.
 func pythonWith(t testing.TB, module string) string {
 	t.Helper()
+	harness.MustBeExtended(t, "Python")
 	for _, path := range []string{"/usr/bin/python3", "python3"} {
 		if exec.Command(path, "-c", "import "+module).Run() == nil {
 			return path

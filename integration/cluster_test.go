@@ -284,6 +284,7 @@ func (n *node) tryCtl(args ...string) (string, error) {
 // needAddr fails the test if an address is in use that its programs cannot change.
 func needAddr(t testing.TB, addr string) {
 	t.Helper()
+	harness.MustBeExtended(t, "the fixed address "+addr)
 	// Another test may have a node there for a moment: some settings are tried with their defaults.
 	for end := time.Now().Add(3 * time.Minute); !harness.IsFree(addr); time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(end) {

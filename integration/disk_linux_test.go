@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"warren/integration/harness"
 )
 
 // A volume is a small file system in a file, on which one node has its data. It needs the right to
@@ -26,9 +28,7 @@ type volume struct {
 // the file system does not expect.
 func newVolume(t *testing.T, n *node, bytes, backing int64) *volume {
 	t.Helper()
-	if os.Getuid() != 0 {
-		missing(t, "mounting needs root")
-	}
+	harness.NeedRoot(t)
 	v := &volume{dir: n.Dir, file: filepath.Join(t.TempDir(), n.Name+".img")}
 	if backing > 0 {
 		v.backing = t.TempDir()

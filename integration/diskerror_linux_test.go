@@ -3,7 +3,6 @@ package integration
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -13,14 +12,13 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/faultdisk"
+	"warren/integration/harness"
 )
 
 // faultyCluster starts three nodes. The first has its data on a disk that the test controls.
 func faultyCluster(t *testing.T, args ...string) (c *cluster, d *faultdisk.Disk) {
 	t.Helper()
-	if os.Getuid() != 0 {
-		missing(t, "mounting needs root")
-	}
+	harness.NeedRoot(t)
 	c = mountedCluster(t, args, func(n *node) {
 		var err error
 		if d, err = faultdisk.Mount(n.Dir, filepath.Join(t.TempDir(), n.Name)); err != nil {

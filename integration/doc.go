@@ -5,6 +5,8 @@
 // Tests with a cluster of their own call t.Parallel, and run four at a time (-parallel) after all
 // others. Tests that share a cluster, measure something, or look at the load of a node run alone.
 //
+// A test that needs more than Go, or is slow, is listed in extended.txt. "make test" leaves it out.
+//
 // A comment "row: SECTION ROW" above a test, or a case of one, names the row of
 // docs/compat/rows.txt that it proves. "make gen" writes docs/compatibility.md from these comments.
 //

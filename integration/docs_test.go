@@ -121,11 +121,14 @@ func checkLinks(t *testing.T, path, text string) {
 	}
 }
 
+// ciRuns matches the commands that .ci/run runs itself, this test among them.
+var ciRuns = regexp.MustCompile(`^make( (build|lint|test|test-all|race))+$`)
+
 func runDoc(t *testing.T, c *cluster, name string, steps []docStep) {
 	var todo []docStep
 	for _, s := range steps {
-		if s.command == "make lint test" || s.command == "make build" {
-			continue // the first is what runs this test, and needs the second
+		if ciRuns.MatchString(uncommented(s.command)) {
+			continue
 		}
 		if !elsewhere(name, s.command) {
 			todo = append(todo, s)

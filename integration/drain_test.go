@@ -28,7 +28,7 @@ func TestRollingRestart(t *testing.T) {
 	must(t, err)
 
 	restarts := t.TempDir() // the script asks with a file, and goes on when it is gone
-	script := exec.Command("bash", filepath.Join(harness.ModuleRoot(), "deploy", "rolling-restart.sh"))
+	script := exec.Command(needProgram(t, "bash"), filepath.Join(harness.ModuleRoot(), "deploy", "rolling-restart.sh"))
 	for _, n := range c.nodes {
 		script.Args = append(script.Args, "http://"+n.HTTP)
 	}

@@ -3,7 +3,6 @@ package integration
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -73,30 +72,8 @@ func chaosServer(t testing.TB) string {
 	return filepath.Join(b.dir, "warren")
 }
 
-// inCI says whether this run must not skip any test.
-func inCI() bool { return os.Getenv("CI") == "true" }
-
-// needProgram returns the path of an installed program. Without it the test fails in CI, and is
-// skipped elsewhere.
-func needProgram(t testing.TB, name string) string {
-	t.Helper()
-	path, err := exec.LookPath(name)
-	if err == nil {
-		return path
-	}
-	missing(t, "%s is not installed: %v", name, err)
-	return ""
-}
-
-// missing ends a test because the machine lacks something: with a failure in CI, with a skip
-// elsewhere.
-func missing(t testing.TB, format string, args ...any) {
-	t.Helper()
-	if inCI() {
-		t.Fatalf(format, args...)
-	}
-	t.Skipf(format, args...)
-}
+// Short names for what many tests call.
+var needProgram, missing = harness.NeedProgram, harness.Missing
 
 // peerURLs returns the URLs of the brokers to test instead of Warren, if any.
 func peerURLs() []string {

@@ -247,7 +247,7 @@ func TestNamedTests(t *testing.T) {
 			}
 			return err
 		}
-		if !slices.Contains([]string{".go", ".md", ".mjs", ".sh"}, filepath.Ext(name)) && name != "Makefile" {
+		if !slices.Contains([]string{".go", ".md", ".mjs", ".sh"}, filepath.Ext(name)) && name != "Makefile" && name != "extended.txt" {
 			return nil
 		}
 		text, err := os.ReadFile(path)

@@ -46,11 +46,7 @@ func TestSystemd(t *testing.T) {
 	n.stop(t)
 	await("STOPPING=1")
 
-	analyze, err := exec.LookPath("systemd-analyze")
-	if err != nil {
-		t.Log("no systemd-analyze: the unit is not checked here")
-		return
-	}
+	analyze := needProgram(t, "systemd-analyze")
 	unit, err := os.ReadFile(filepath.Join(harness.ModuleRoot(), "deploy", "warren.service"))
 	must(t, err)
 	path := filepath.Join(c.dir, "warren.service")

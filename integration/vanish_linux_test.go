@@ -12,6 +12,8 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 	"golang.org/x/sys/unix"
+
+	"warren/integration/harness"
 )
 
 // A faraway is a network namespace from which clients connect. After cut, all its packets are lost
@@ -24,11 +26,7 @@ type faraway struct {
 func newFaraway(t *testing.T) *faraway {
 	t.Helper()
 	skipWithPeer(t)
-	if os.Getuid() != 0 {
-		missing(t, "network namespaces need root")
-	}
-	needProgram(t, "ip")
-	needProgram(t, "iptables")
+	harness.NeedRoot(t, "ip", "iptables")
 	pid := os.Getpid()
 	prefix := fmt.Sprintf("198.19.%d", pid%250) // for tests of networks: RFC 2544
 	f := &faraway{namespace: fmt.Sprintf("warren-far-%d", pid), near: prefix + ".1"}

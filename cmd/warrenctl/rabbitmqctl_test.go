@@ -85,10 +85,11 @@ func TestRabbitmqadmin(t *testing.T) {
 
 // TestOwnNodeHasName finds the node of this machine by its socket, and shows its name.
 func TestOwnNodeHasName(t *testing.T) {
-	dir := t.TempDir()
+	t.Chdir(t.TempDir()) // on macOS, the whole path is too long for a socket
+	const dir = "."
 	l, err := net.Listen("unix", filepath.Join(dir, "operator.sock"))
 	if err != nil {
-		t.Skip(err) // the path may be too long
+		t.Fatal(err)
 	}
 	s := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte(`{"node":"rabbit@mq1","status":"ok"}`))

@@ -8,6 +8,9 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
+	"io"
+	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -98,8 +101,18 @@ type source struct {
 func newLoader(root string) *loader {
 	fset := token.NewFileSet()
 	return &loader{
-		root: root, fset: fset, std: importer.ForCompiler(fset, "source", nil), loaded: make(map[string]*source),
+		root: root, fset: fset, std: importer.ForCompiler(fset, "gc", exportData), loaded: make(map[string]*source),
 	}
+}
+
+// exportData opens a compiled package. It asks the go command, because a test that is built with
+// -trimpath does not know GOROOT.
+func exportData(path string) (io.ReadCloser, error) {
+	file, err := exec.Command("go", "list", "-export", "-f", "{{.Export}}", path).Output()
+	if err != nil {
+		return nil, fmt.Errorf("go list %s: %w", path, err)
+	}
+	return os.Open(strings.TrimSpace(string(file)))
 }
 
 // Import makes the loader a types.Importer.

@@ -16,7 +16,7 @@ import (
 	"warren/integration/harness"
 )
 
-// shortRun is the time after which "make test" starts no more rounds.
+// shortRun is the time after which "make test-all" starts no more rounds.
 const shortRun = 30 * time.Second
 
 // clusterLife is the time after which a long run starts a new cluster, of the other size.
@@ -85,9 +85,7 @@ func (s *setup) build(t *testing.T) {
 
 func settingsOf(t *testing.T) *setup {
 	t.Helper()
-	if os.Getuid() != 0 {
-		t.Fatal("the network namespaces of this test need root, ip and iptables (Debian: iproute2, iptables)")
-	}
+	harness.NeedRoot(t, "ip", "iptables")
 	s := &setup{seed: uint64(time.Now().UnixNano()) & 0xffffff, time: shortRun, sizes: []int{3, 5}}
 	var err error
 	if text := os.Getenv("CHAOS_SEED"); text != "" {

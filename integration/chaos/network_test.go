@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"warren/integration/harness"
 )
 
 // inside calls f on a thread in the namespace of a host.
@@ -81,9 +83,7 @@ func inOrder(numbers []int) bool {
 
 // TestNetwork sends packets between hosts, to prove that each fault of a link works.
 func TestNetwork(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Fatal("network namespaces need root, ip and iptables (Debian: iproute2, iptables)")
-	}
+	harness.NeedRoot(t, "ip", "iptables")
 	n, err := newNetwork(2)
 	if err != nil {
 		t.Fatal(err)

@@ -10,18 +10,18 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"warren/integration/harness"
 )
 
 // disk mounts one for a test.
 func disk(t *testing.T) *Disk {
 	t.Helper()
-	if os.Getuid() != 0 {
-		t.Fatal("mounting needs root")
-	}
+	harness.NeedRoot(t)
 	dir := t.TempDir()
 	d, err := Mount(filepath.Join(dir, "disk"), filepath.Join(dir, "files"))
 	if err != nil {
-		t.Fatalf("this needs /dev/fuse: %v", err)
+		harness.Missing(t, "this needs /dev/fuse: %v", err)
 	}
 	t.Cleanup(func() {
 		if err := d.Unmount(); err != nil {
@@ -57,9 +57,9 @@ const (
 	reads  = "dd if=f of=/dev/null bs=4k status=none"
 )
 
-// TestHealthy uses files and directories of a disk without trouble. They are also visible in the
+// TestFaultDiskHealthy uses files and directories of a disk without trouble. They are also visible in the
 // other directory.
-func TestHealthy(t *testing.T) {
+func TestFaultDiskHealthy(t *testing.T) {
 	d := disk(t)
 	d.want(t, "well", "mkdir a && echo hello > a/f && cat a/f && mv a/f a/g && truncate -s 3 a/g && cat a/g && sync a/g a", "hello\nhel")
 	if b, err := os.ReadFile(filepath.Join(d.Files, "a", "g")); err != nil || string(b) != "hel" {
@@ -75,8 +75,8 @@ func TestHealthy(t *testing.T) {
 	}
 }
 
-// TestErrors makes each kind of operation fail. Others succeed, and all do when the trouble ends.
-func TestErrors(t *testing.T) {
+// TestFaultDiskErrors makes each kind of operation fail. Others succeed, and all do when the trouble ends.
+func TestFaultDiskErrors(t *testing.T) {
 	d := disk(t)
 	d.want(t, "well", writes+" && "+reads+" && echo x > other.db", "")
 	all := map[string]string{"writes": writes, "syncs": syncs, "reads": reads}
@@ -107,8 +107,8 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-// TestFull fills the disk. Writes that need no more space succeed.
-func TestFull(t *testing.T) {
+// TestFaultDiskFull fills the disk. Writes that need no more space succeed.
+func TestFaultDiskFull(t *testing.T) {
 	d := disk(t)
 	d.want(t, "well", "fallocate -l 1M f", "")
 	d.Set(Trouble{Full: true})
@@ -126,8 +126,8 @@ func TestFull(t *testing.T) {
 	d.want(t, "room again", "mkdir g && touch g/h && fallocate -l 2M f", "")
 }
 
-// TestStalls stalls the disk. Operations are answered only when the trouble ends.
-func TestStalls(t *testing.T) {
+// TestFaultDiskStalls stalls the disk. Operations are answered only when the trouble ends.
+func TestFaultDiskStalls(t *testing.T) {
 	d := disk(t)
 	d.want(t, "well", writes, "")
 	for what, line := range map[string]string{"writes": writes, "syncs": syncs, "reads": reads} {
@@ -153,8 +153,8 @@ func TestStalls(t *testing.T) {
 	}
 }
 
-// TestEnds unmounts a disk for which a process waits. The process ends.
-func TestEnds(t *testing.T) {
+// TestFaultDiskEnds unmounts a disk for which a process waits. The process ends.
+func TestFaultDiskEnds(t *testing.T) {
 	d := disk(t)
 	d.want(t, "well", writes, "")
 	d.Set(Trouble{Stalls: true})
@@ -174,8 +174,8 @@ func TestEnds(t *testing.T) {
 	d.Heal()
 }
 
-// TestSlow makes syncs take longer.
-func TestSlow(t *testing.T) {
+// TestFaultDiskSlow makes syncs take longer.
+func TestFaultDiskSlow(t *testing.T) {
 	d := disk(t)
 	d.want(t, "well", writes, "")
 	const takes = 100 * time.Millisecond
