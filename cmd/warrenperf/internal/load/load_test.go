@@ -32,8 +32,11 @@ func options(t *testing.T, b *brokertest.Broker) Options {
 // gone checks that nothing is left at the broker.
 func gone(t *testing.T, b *brokertest.Broker) {
 	t.Helper()
-	if left := b.Left(); len(left) > 0 {
-		t.Errorf("left behind: %v", left)
+	// The broker deletes an exclusive queue when it notices that the connection has ended.
+	for end := time.Now().Add(time.Minute); len(b.Left()) > 0; time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("left behind: %v", b.Left())
+		}
 	}
 }
 
