@@ -142,6 +142,7 @@ func TestVerbs(t *testing.T) {
 	for _, n := range c.nodes {
 		has(run("cluster_status"), n.Name)
 	}
+	has(run("cluster_status"), strings.TrimSpace(run("leader"))+": ")
 	run("status")
 	run("ping")
 	run("await_startup")

@@ -3,13 +3,13 @@ package main
 import (
 	"fmt"
 	"runtime"
-	"runtime/debug"
 
 	"github.com/spf13/cobra"
+
+	"warren/cmd/internal/release"
 )
 
-// version is set by the linker (see the Makefile). A build without it names
-// the commit that Go recorded.
+// version is set by the linker (see the Makefile).
 var version = ""
 
 func versionCommand() *cobra.Command {
@@ -26,28 +26,4 @@ func versionCommand() *cobra.Command {
 }
 
 // versionString returns the version that clients and operators see.
-func versionString() string {
-	if version != "" {
-		return version
-	}
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "unknown"
-	}
-	revision, dirty := "", ""
-	for _, s := range info.Settings {
-		switch {
-		case s.Key == "vcs.revision":
-			revision = s.Value
-		case s.Key == "vcs.modified" && s.Value == "true":
-			dirty = "-dirty"
-		}
-	}
-	if len(revision) > 12 {
-		revision = revision[:12]
-	}
-	if revision == "" {
-		return "devel"
-	}
-	return "devel-" + revision + dirty
-}
+func versionString() string { return release.Version(version) }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -83,6 +84,29 @@ func (o *options) clusterStatus(ctx context.Context) error {
 	}
 	o.banner("Cluster status of node %s ...", c.Node)
 	return c.print(o.out)
+}
+
+func (o *options) leaderCommand() *cobra.Command {
+	return o.command("leader", "Print the name of the leader; during an election, wait for it", cobra.NoArgs, func(ctx context.Context, _ []string) error {
+		for asked := false; ; asked = true {
+			var c cluster
+			err := o.get(ctx, path("cluster"), &c)
+			switch {
+			case err != nil && asked && ctx.Err() != nil:
+				return &exitError{code: exitTempFail, err: fmt.Errorf("no leader after %v seconds", o.timeout),
+					hint: "'warrenctl cluster_status' shows which nodes are down."}
+			case err != nil:
+				return err
+			case c.Leader == "":
+				time.Sleep(awaitPoll)
+			case o.isJSON():
+				return o.printObject(object{"leader": c.Leader})
+			default:
+				_, err = fmt.Fprintln(o.out, c.Leader)
+				return err
+			}
+		}
+	})
 }
 
 // document returns rabbitmqctl's JSON fields, and some more.

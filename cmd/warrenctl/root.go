@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"warren/cmd/internal/rabbitmq"
+	"warren/cmd/internal/release"
 	"warren/cmd/warrenctl/internal/format"
 )
 
@@ -112,7 +113,7 @@ func (o *options) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:     "warrenctl",
 		Short:   "Operate a Warren cluster",
-		Version: cmp.Or(version, "devel"),
+		Version: release.Version(version),
 		Long: `Operate a Warren cluster over the HTTP API of any node.
 
 Commands, columns and output are those of rabbitmqctl where both have them.`,
@@ -142,7 +143,7 @@ Commands, columns and output are those of rabbitmqctl where both have them.`,
 	}
 	root.AddCommand(
 		o.listQueuesCommand(),
-		o.clusterStatusCommand(), o.statusCommand(), o.transferCommand(), o.pingCommand(), o.awaitCommand(),
+		o.clusterStatusCommand(), o.leaderCommand(), o.statusCommand(), o.transferCommand(), o.pingCommand(), o.awaitCommand(),
 		o.purgeCommand(), o.cancelDelayedCommand(), o.deleteQueueCommand(),
 		o.browseCommand(), o.moveCommand(), o.routeCommand(), o.backupCommand(), o.setLogLevelCommand(),
 	)
@@ -254,7 +255,7 @@ func (o *options) command(use, short string, args cobra.PositionalArgs, f func(c
 var commandGroups = []struct{ title, names string }{
 	{"Queues and messages", "list_queues list_exchanges list_bindings list_consumers delete_queue purge_queue browse move route *_delayed"},
 	{"Clients", "list_connections list_mqtt_connections list_channels close_*"},
-	{"Cluster", "status cluster_status observer *leadership drain revive await_* *_member forget_* reload stop shutdown environment set_cluster_name reset_cluster_time listeners *_log_level"},
+	{"Cluster", "status cluster_status leader observer *leadership drain revive await_* *_member forget_* reload stop shutdown environment set_cluster_name reset_cluster_time listeners *_log_level"},
 	{"Backup and definitions", "backup *_definitions"},
 	{"Users and permissions", "*user *users *_password *_permissions *_user_* *_attempt_*"},
 	{"Vhosts, policies and parameters", "*vhost *vhosts *_vhost_* *_policy *_policies *_parameter *_parameters"},

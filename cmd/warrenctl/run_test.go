@@ -354,6 +354,17 @@ const clusterJSON = `{"name":"warren","node":"n1","id":"id1","leader":"n2","raft
  {"id":"id2","name":"n2","cluster_address":"h2:7900","amqp_address":"","http_address":"","version":"0.1","raft_voter":true,"raft_leader":true,"running":true},
  {"id":"id3","name":"n3","cluster_address":"h3:7900","amqp_address":"","http_address":"","version":"","raft_voter":false,"raft_leader":false,"running":false}]}`
 
+func TestLeader(t *testing.T) {
+	f := newFake(t, answers{"GET /api/cluster": {200, clusterJSON}})
+	f.expect(t, []string{"leader"}, 0, "n2\n", "")
+
+	// An empty name would make "docker compose kill $(warrenctl leader)" kill every node.
+	f = newFake(t, answers{"GET /api/cluster": {200, `{"node":"n1","leader":""}`}})
+	if code, out, errs := run("leader", "-t", "0.3", "-n", f.URL); code == exitOK || out != "" {
+		t.Errorf("without a leader: exit code %d, output %q, errors %q", code, out, errs)
+	}
+}
+
 func TestClusterStatus(t *testing.T) {
 	f := newFake(t, answers{"GET /api/cluster": {200, clusterJSON}})
 	f.expect(t, []string{"cluster_status"}, 0, `Cluster status of node n1 ...

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"warren/cmd/internal/release"
 	"warren/node/shovel"
 )
 
@@ -140,7 +141,7 @@ const progressPause = time.Second
 
 func (o *options) runShovel(cmd *cobra.Command, s *shovel.Shovel) error {
 	w := shovel.New(s, shovel.Config{
-		Type: "dynamic", Cluster: "warrenctl", Version: version,
+		Type: "dynamic", Cluster: "warrenctl", Version: release.Version(version),
 		Logger: slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})
 	o.banner("Moving messages ...")
