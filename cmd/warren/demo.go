@@ -16,7 +16,7 @@ import (
 
 func demoCommand() *cobra.Command {
 	cfg := dev.Config{
-		Nodes: 3, AMQPPort: 5672, HTTPPort: 15672, ClusterPort: 7900,
+		Nodes: 3, AMQPPort: 5672, HTTPPort: 15672, HTTPStep: dev.DefaultHTTPStep, ClusterPort: 7900,
 		User: "guest", Password: "guest",
 	}
 	var uris []string

@@ -20,8 +20,14 @@ func devCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dev [flags] [-- flags of every node's serve]",
 		Short: "Run a cluster of several nodes on this machine",
-		Long: `Run a cluster of several nodes on this machine. Node i listens on each port + i of 127.0.0.1. Ports
-that no flag sets are raised by tens if others use them. The command prints which node leads, and reads commands from standard input:
+		Long: `Run a cluster of several nodes on this machine. The nodes listen on 127.0.0.1:
+
+  AMQP    5672, 5673, 5674, ...
+  MQTT    1883, 1884, 1885, ...
+  web UI  15672, 15772, 15872, ...
+
+If a default port is in use, its row is raised by tens. With a port flag, node i listens on that
+port + i. The command prints which node leads, and reads commands from standard input:
 status, kill N, stop N, restart N, quit.
 
 The nodes stop when the command ends. Their data stays in --data-dir.`,
@@ -39,6 +45,9 @@ The nodes stop when the command ends. Their data stays in --data-dir.`,
 				return &exitError{exitFailure, err}
 			}
 			cfg.Executable, cfg.ServeArgs = exe, args
+			if !cmd.Flags().Changed("http-port") {
+				cfg.HTTPStep = dev.DefaultHTTPStep
+			}
 			cfg.FreePorts(cmd.Flags().Changed)
 			cfg.In, cfg.Out = cmd.InOrStdin(), cmd.OutOrStdout()
 			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)

@@ -272,6 +272,11 @@ func nodeConfig(v settings.Values, log *slog.Logger) (node.Config, error) {
 	if err != nil {
 		return node.Config{}, fmt.Errorf("data directory: %w", err)
 	}
+	if v.ClusterSecretCreate {
+		if err := createSecret(v.ClusterSecretFile); err != nil {
+			return node.Config{}, fmt.Errorf("create cluster secret: %w", err)
+		}
+	}
 	secrets, err := clusterSecrets(v)
 	if err != nil {
 		return node.Config{}, err

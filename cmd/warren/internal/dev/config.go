@@ -4,13 +4,12 @@
 package dev
 
 import (
-	"crypto/rand"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -19,6 +18,10 @@ import (
 
 // maxNodes bounds Config.Nodes: a larger cluster shows nothing more.
 const maxNodes = 9
+
+// DefaultHTTPStep gives the ports 15672, 15772 and 15872, as in compose.yaml. The ports directly
+// above 15672 belong to Web STOMP and Web MQTT.
+const DefaultHTTPStep = 100
 
 // host is the address on which all nodes listen, which other machines cannot reach.
 const host = "127.0.0.1"
@@ -30,6 +33,8 @@ type Config struct {
 
 	// Node i listens on each port + i, and not for MQTT if MQTTPort is 0.
 	AMQPPort, MQTTPort, HTTPPort, ClusterPort int
+	// HTTPStep is the distance between the nodes' HTTP ports; default 1.
+	HTTPStep int
 
 	// Executable is the path of warren.
 	Executable string
@@ -68,13 +73,18 @@ func (c Config) withDefaults() Config {
 type port struct {
 	flag, user string
 	base       *int
+	step       int // from one node to the next
 }
 
 // ports returns the ports that are in use.
 func (c *Config) ports() []port {
-	all := []port{{"--amqp-port", "AMQP", &c.AMQPPort}, {"--http-port", "HTTP", &c.HTTPPort}, {"--cluster-port", "cluster", &c.ClusterPort}}
+	all := []port{
+		{"--amqp-port", "AMQP", &c.AMQPPort, 1},
+		{"--http-port", "HTTP", &c.HTTPPort, c.httpStep()},
+		{"--cluster-port", "cluster", &c.ClusterPort, 1},
+	}
 	if c.MQTTPort != 0 {
-		all = append(all, port{"--mqtt-port", "MQTT", &c.MQTTPort})
+		all = append(all, port{"--mqtt-port", "MQTT", &c.MQTTPort, 1})
 	}
 	return all
 }
@@ -86,7 +96,7 @@ func (c *Config) check() error {
 	used := map[int]string{}
 	for _, p := range c.ports() {
 		for i := range c.Nodes {
-			port := *p.base + i
+			port := *p.base + i*p.step
 			if *p.base < 1 || port > 65535 {
 				return fmt.Errorf("%s %d: ports must be from 1 to 65535", p.flag, *p.base)
 			}
@@ -102,30 +112,15 @@ func (c *Config) check() error {
 // addr returns a node's address for one of the base ports.
 func addr(base, i int) string { return net.JoinHostPort(host, strconv.Itoa(base+i)) }
 
+func (c *Config) httpStep() int { return cmp.Or(c.HTTPStep, 1) }
+
+func (c *Config) httpAddr(i int) string { return addr(c.HTTPPort, i*c.httpStep()) }
+
 func nodeName(i int) string { return "node" + strconv.Itoa(i) }
 
 func (c *Config) nodeDir(i int) string { return filepath.Join(c.DataDir, nodeName(i)) }
 
 func (c *Config) secretFile() string { return filepath.Join(c.DataDir, "cluster-secret") }
-
-// makeSecret creates a secret for this cluster, unless it has one.
-func (c *Config) makeSecret() error {
-	if err := os.MkdirAll(c.DataDir, 0o700); err != nil {
-		return fmt.Errorf("data directory: %w", err)
-	}
-	f, err := os.OpenFile(c.secretFile(), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-	if errors.Is(err, os.ErrExist) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("cluster secret: %w", err)
-	}
-	_, err = fmt.Fprintln(f, rand.Text())
-	if err = errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("cluster secret: %w", err)
-	}
-	return nil
-}
 
 func (c *Config) logFile(i int) string { return filepath.Join(c.DataDir, nodeName(i)+".log") }
 
@@ -136,7 +131,7 @@ func (c *Config) serveArgs(i int) []string {
 		"--data-dir", c.nodeDir(i),
 		"--node-name", nodeName(i),
 		"--amqp-addr", addr(c.AMQPPort, i),
-		"--http-addr", addr(c.HTTPPort, i),
+		"--http-addr", c.httpAddr(i),
 		"--cluster-addr", addr(c.ClusterPort, i),
 		"--metrics-addr", "", // they are at /metrics of the HTTP port
 		"--web-mqtt-addr", "", // it is at /ws of the HTTP port
@@ -152,7 +147,7 @@ func (c *Config) serveArgs(i int) []string {
 			all[j] = addr(c.ClusterPort, j)
 		}
 		args = append(args, "--join", strings.Join(all, ","), "--expect", strconv.Itoa(c.Nodes),
-			"--cluster-secret-file", c.secretFile())
+			"--cluster-secret-file", c.secretFile(), "--cluster-secret-create=true")
 	}
 	return append(args, c.ServeArgs...)
 }
@@ -183,7 +178,7 @@ func (c *Config) FreePorts(isSet func(flag string) bool) {
 			continue
 		}
 		for base := *p.base; base+c.Nodes < 1<<16; base += 10 {
-			if c.portErrors(port{p.flag, p.user, &base}) == nil {
+			if c.portErrors(port{p.flag, p.user, &base, p.step}) == nil {
 				*p.base = base
 				break
 			}
@@ -208,7 +203,7 @@ func (c *Config) checkPorts() error {
 // portErrors says which nodes could not listen on a port, and why.
 func (c *Config) portErrors(p port) (taken []error) {
 	for i := range c.Nodes {
-		a := addr(*p.base, i)
+		a := addr(*p.base, i*p.step)
 		if err := checkPort(a, p.flag == "--cluster-port"); err != nil {
 			taken = append(taken, fmt.Errorf("%s address %s of %s: %w", p.user, a, nodeName(i), err))
 		}

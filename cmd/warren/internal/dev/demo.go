@@ -48,7 +48,7 @@ func Demo(ctx context.Context, c Config) error {
 		return err
 	}
 	d.printf("%s leads. A publisher on %s sends numbered messages and waits for each confirm;\na consumer on %s receives them. The UI shows it meanwhile: http://%s (%s, %s)\n\n",
-		nodeName(leader), nodeName(publisher), nodeName(consumer), addr(d.HTTPPort, publisher), d.User, d.Password)
+		nodeName(leader), nodeName(publisher), nodeName(consumer), d.httpAddr(publisher), d.User, d.Password)
 	publishing, stop := context.WithCancel(ctx)
 	defer stop()
 	clients := make(chan struct{})

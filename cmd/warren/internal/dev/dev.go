@@ -51,8 +51,8 @@ func open(c Config) (*developer, error) {
 	if err := c.checkPorts(); err != nil {
 		return nil, err
 	}
-	if err := c.makeSecret(); err != nil {
-		return nil, err
+	if err := os.MkdirAll(c.DataDir, 0o700); err != nil {
+		return nil, fmt.Errorf("data directory: %w", err)
 	}
 
 	// Nodes die with the thread that started them (see procAttr), which is this one.
@@ -283,7 +283,7 @@ func (d *developer) printNodes() {
 			mqtt = addr(d.MQTTPort, i)
 		}
 		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\thttp://%s\t%s\n",
-			nodeName(i), d.pidColumn(i), addr(d.AMQPPort, i), mqtt, addr(d.HTTPPort, i), d.logFile(i))
+			nodeName(i), d.pidColumn(i), addr(d.AMQPPort, i), mqtt, d.httpAddr(i), d.logFile(i))
 	}
 	_ = w.Flush() // as printf
 }

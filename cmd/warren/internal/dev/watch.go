@@ -105,7 +105,7 @@ const maxAnswer = 1 << 20
 
 func (c *Config) askNode(ctx context.Context, i int) (answer, error) {
 	var a answer
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr(c.HTTPPort, i)+"/api/cluster", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+c.httpAddr(i)+"/api/cluster", nil)
 	if err != nil {
 		return a, err
 	}

@@ -150,6 +150,9 @@ func (v *Values) check() error {
 	if v.Expect > 1 && len(v.Join) == 0 {
 		return fmt.Errorf("expect is %d but join is empty: name at least one of the other nodes", v.Expect)
 	}
+	if v.ClusterSecretCreate && v.ClusterSecretFile == "" {
+		return errors.New("cluster-secret-create needs cluster-secret-file")
+	}
 	return v.checkTLS()
 }
 

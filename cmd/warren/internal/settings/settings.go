@@ -48,9 +48,10 @@ type Values struct {
 	Join        []string
 	Expect      int
 
-	ClusterTLS        bool
-	ClusterSecret     []string
-	ClusterSecretFile string
+	ClusterTLS          bool
+	ClusterSecret       []string
+	ClusterSecretFile   string
+	ClusterSecretCreate bool
 
 	DefaultUser     string
 	DefaultVHost    string

@@ -122,7 +122,7 @@ func TestEverySettingByFlagVariableAndFile(t *testing.T) {
 		"cluster-advertise": "h:4", "cluster-name": "c",
 		"amqps-addr": ":5", "https-addr": ":6", "tls-cert": "/c", "tls-key": "/k", "tls-ca": "/ca",
 		"tls-verify": "verify_peer", "tls-fail-if-no-peer-cert": "true", "tls-min-version": "1.3",
-		"ssl-cert-login-from": "common_name", "ssl-cert-login-san-type": "uri", "ssl-cert-login-san-index": "2", "join": "a:1, b:2", "expect": "3", "cluster-secret": "s, t", "cluster-secret-file": "/s", "cluster-tls": "true", "node-grace": "20s",
+		"ssl-cert-login-from": "common_name", "ssl-cert-login-san-type": "uri", "ssl-cert-login-san-index": "2", "join": "a:1, b:2", "expect": "3", "cluster-secret": "s, t", "cluster-secret-file": "/s", "cluster-secret-create": "true", "cluster-tls": "true", "node-grace": "20s",
 		"heartbeat-timeout": "300ms", "default-user": "u", "default-pass": "p",
 		"default-vhost": "v", "load-definitions": "/defs",
 		"loopback-users": "x,y", "anonymous-login-user": "a", "anonymous-login-pass": "b", "channel-max-per-node": "7",
@@ -141,7 +141,7 @@ func TestEverySettingByFlagVariableAndFile(t *testing.T) {
 			}
 			// Some settings need others.
 			args := map[string][]string{
-				"expect":     {"--join", "a:1"},
+				"expect": {"--join", "a:1"}, "cluster-secret-create": {"--cluster-secret-file", "s"},
 				"amqps-addr": {"--tls-cert", "c", "--tls-key", "k"}, "https-addr": {"--tls-cert", "c", "--tls-key", "k"},
 				"mqtts-addr": {"--tls-cert", "c", "--tls-key", "k"}, "web-mqtts-addr": {"--tls-cert", "c", "--tls-key", "k"},
 				"cluster-tls": {"--tls-cert", "c", "--tls-key", "k", "--tls-ca", "a"},

@@ -150,6 +150,11 @@ var table = []*Setting{
 		set:     optional(func(v *Values) *string { return &v.ClusterSecretFile }),
 	},
 	{
+		Flag: "cluster-secret-create", Arg: "BOOL", Default: "false", Group: groupCluster,
+		Meaning: "write a random secret to cluster-secret-file if the file is missing; for nodes that share this file",
+		set:     boolean(func(v *Values) *bool { return &v.ClusterSecretCreate }),
+	},
+	{
 		Flag: "cluster-tls", Arg: "BOOL", Default: "false", Group: groupCluster,
 		Meaning: "encrypt connections between nodes with tls-cert and tls-ca; must be the same on all nodes; with verify_peer it needs a cluster-secret",
 		set:     boolean(func(v *Values) *bool { return &v.ClusterTLS }),
