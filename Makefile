@@ -1,8 +1,10 @@
 # Targets with a comment behind ## are listed by a bare "make".
 
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
+# Empty without a tag: the programs then report a development version with the commit.
+VERSION ?= $(shell git describe --tags --dirty 2>/dev/null)
+COMMIT  := $(shell git describe --always --dirty --exclude '*' 2>/dev/null)
 # Not stamped by go build itself: that fails where git distrusts the checkout's owner.
-GOBUILD  = CGO_ENABLED=0 go build -buildvcs=false -ldflags '-s -w -X main.version=$(VERSION)'
+GOBUILD  = CGO_ENABLED=0 go build -buildvcs=false -ldflags '-s -w -X main.version=$(VERSION) -X warren/cmd/internal/release.commit=$(COMMIT)'
 STATICCHECK = go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 # What the image that replaces RabbitMQ's is built on: any Debian or Ubuntu.
 BASE ?= debian:trixie-slim
@@ -125,18 +127,6 @@ release: ## all files of a release, in dist/: archives, packages, images; VERSIO
 dev: build ## a cluster of three processes on this machine; data in .data/dev
 	@bin/warren dev --nodes 3 --data-dir .data/dev
 
-.PHONY: up
-up: ## a cluster of three containers, with docker alone: ports 5672 to 5674, 15672 to 15674
-	deploy/cluster.sh up
-
-.PHONY: kill-leader
-kill-leader: ## docker kill the container that leads; "make up" starts it again
-	deploy/cluster.sh kill-leader
-
-.PHONY: down
-down: ## stop the containers; their volumes stay
-	deploy/cluster.sh down
-
 # What the integration tests and the containers need of the machine.
 .PHONY: setup
 setup:
@@ -144,8 +134,8 @@ setup:
 	deploy/dockerd.sh
 
 .PHONY: image
-image: build ## the image warren:rabbitmq, to put in place of rabbitmq:4-management in compose files
-	docker build --build-arg 'BASE=$(BASE)' -f deploy/Dockerfile.rabbitmq -t warren:rabbitmq .
+image: ## the image warren:rabbitmq, to put in place of rabbitmq:4-management in compose files
+	docker build --target rabbitmq --build-arg 'BASE=$(BASE)' --build-arg GO_IMAGE -t warren:rabbitmq .
 
 .PHONY: clean
 clean: ## remove bin, dist and the data of "make dev"

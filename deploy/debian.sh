@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Makes the image warren-debian from Debian's packages, as a base for Dockerfile.rabbitmq where no registry can be
+# Makes the image warren-debian from Debian's packages, as a base for the Dockerfile where no registry can be
 # reached. Needs root, debootstrap and a docker engine.
 set -euo pipefail
 

@@ -1,7 +1,6 @@
 package integration
 
 import (
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -9,7 +8,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -42,21 +42,21 @@ func (c *composed) must(t testing.TB, args ...string) string {
 }
 
 // start starts services, which end with the test. After a failure their logs are shown.
-func (c *composed) start(t testing.TB, args ...string) {
+func (c *composed) start(t testing.TB) {
 	t.Helper()
 	t.Cleanup(func() {
 		if t.Failed() {
 			logs, _ := c.run("logs", "--tail", "40")
 			t.Logf("logs:\n%s", logs)
 		}
-		if _, err := c.run("down", "-v", "--timeout", "5"); err != nil {
+		if _, err := c.run("down", "-v", "--rmi", "local", "--timeout", "5"); err != nil {
 			t.Log(err)
 		}
 	})
-	c.must(t, append([]string{"up", "-d"}, args...)...)
+	c.must(t, "up", "-d")
 }
 
-// TestCompose starts the shipped compose file and has docker kill the leader, twice. Other nodes
+// TestCompose builds and starts compose.yaml, and has docker kill the leader, twice. Other nodes
 // keep confirming, and nothing confirmed is lost.
 func TestCompose(t *testing.T) {
 	t.Parallel()
@@ -65,21 +65,34 @@ func TestCompose(t *testing.T) {
 	for _, n := range c.nodes {
 		wantMQTT(t, project.must(t, "port", n.Name, "1883"))
 	}
+	version := project.must(t, "exec", "-T", "node0", "warrenctl", "cluster_status")
+	if !regexp.MustCompile(`on Warren \d+\.\d+\.\d+`).MatchString(version) {
+		t.Errorf("the nodes have no version:\n%s", version)
+	}
+	// This is what the documented line runs when the node that it asks is down.
+	if _, err := project.run("kill", ""); err == nil {
+		t.Fatal("docker compose kill accepts an empty name")
+	}
 	for round := 1; round <= 2; round++ {
-		leader := c.leader(t)
+		name := project.must(t, "exec", "-T", "node0", "warrenctl", "leader")
+		leader := c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n.Name == name })]
 		flows := startFlows(t, c)
 		progress(t, flows, 300)
 		before := reportSilence(t, flows, leader, fmt.Sprintf("round %d: before", round))
-		project.must(t, "kill", leader.Name)
+		project.must(t, "kill", name)
 		leader.awaitEnd(t, "docker killed it")
 		progress(t, flows, 500)
 		wantNoOutage(t, flows, leader, before, fmt.Sprintf("round %d: docker kill of the leader %s", round, leader.Name))
+		if s, err := project.state(name); err != nil || s.Status != "exited" {
+			t.Fatalf("the killed node is %q, %v", s.Status, err)
+		}
 		project.must(t, "start", leader.Name)
 		follow(t, project, leader)
 		leader.waitReady(t)
 		progress(t, flows, 200)
 		judge(t, flows, leader)
 	}
+	project.waitHealthy(t, "node0", "node1", "node2")
 }
 
 // wantMQTT checks that an MQTT 3.1.1 client without a name can connect.
@@ -99,26 +112,25 @@ func wantMQTT(t *testing.T, addr string) {
 	}
 }
 
-// composeUp starts the three nodes of deploy/docker-compose.yml with the image of a release, under
-// a project name and on ports of their own.
+// composeUp runs "docker compose up" for compose.yaml, with a project name and ports of its own.
 func composeUp(t *testing.T) (*composed, *cluster) {
 	t.Helper()
 	needEngine(t)
-	archive := filepath.Join(released(t), "warren-"+releaseVersion+"-linux-"+runtime.GOARCH+"-image.tar.gz")
-	command(t, "docker", "load", "-i", archive)
 	project := &composed{
-		command: append(composeCommand(t), "-f", filepath.Join(harness.ModuleRoot(), "deploy", "docker-compose.yml"), "-p", fmt.Sprintf("warrentest%d", os.Getpid())),
-		env:     append(os.Environ(), "WARREN_IMAGE=warren:"+releaseVersion, "WARREN_CLUSTER_SECRET="+rand.Text()),
+		command: append(composeCommand(t), "-f", filepath.Join(harness.ModuleRoot(), "compose.yaml"), "-p", fmt.Sprintf("warrentest%d", os.Getpid())),
+		env:     append(os.Environ(), "GO_IMAGE="+goImage(t)),
 	}
 	c := &cluster{}
 	for i := range 3 {
 		n := &node{}
 		n.Name, n.AMQP, n.HTTP = fmt.Sprintf("node%d", i), harness.FreeAddr(), harness.FreeAddr()
 		n.URL, n.Log = "amqp://guest:guest@"+n.AMQP+"/", filepath.Join(t.TempDir(), n.Name)
-		project.env = append(project.env, fmt.Sprintf("AMQP_PORT_%d=%s", i, port(n.AMQP)), fmt.Sprintf("HTTP_PORT_%d=%s", i, port(n.HTTP)))
+		for name, addr := range map[string]string{"AMQP": n.AMQP, "HTTP": n.HTTP, "MQTT": harness.FreeAddr()} {
+			project.env = append(project.env, fmt.Sprintf("%s_PORT_%d=%s", name, i, port(addr)))
+		}
 		c.nodes = append(c.nodes, n)
 	}
-	project.start(t, "--no-build")
+	project.start(t)
 	for _, n := range c.nodes {
 		follow(t, project, n)
 	}
@@ -151,31 +163,6 @@ func composeCommand(t *testing.T) []string {
 		return []string{"docker", "compose"}
 	}
 	return []string{needProgram(t, "docker-compose")}
-}
-
-// imageContext returns the deploy directory of a docker build context that contains the programs
-// under test.
-func imageContext(t *testing.T) string {
-	t.Helper()
-	root := filepath.Join(filepath.Dir(executable(t, "warren")), "context")
-	deploy := filepath.Join(root, "deploy")
-	if _, err := os.Stat(deploy); err == nil {
-		return deploy
-	}
-	if os.Getenv("WARREN_BIN") != "" {
-		return filepath.Join(harness.ModuleRoot(), "deploy") // ready-made binaries stand in bin/
-	}
-	for _, copied := range []struct{ from, to string }{
-		{filepath.Join(harness.ModuleRoot(), "deploy"), deploy},
-		{executable(t, "warren"), filepath.Join(root, "bin", "warren")},
-		{executable(t, "warrenctl"), filepath.Join(root, "bin", "warrenctl")},
-	} {
-		must(t, os.MkdirAll(filepath.Dir(copied.to), 0o755))
-		if out, err := exec.Command("cp", "-R", copied.from, copied.to).CombinedOutput(); err != nil {
-			t.Fatalf("copy %s: %v %s", copied.from, err, out)
-		}
-	}
-	return deploy
 }
 
 func port(addr string) string { return addr[strings.LastIndexByte(addr, ':')+1:] }

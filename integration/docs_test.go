@@ -53,7 +53,8 @@ func docSteps(text string) (steps []docStep) {
 var shownElsewhere = []struct{ document, command, test string }{
 	{"README.md", `warren demo`, "TestDemo"},
 	{"README.md", `^bin/warren serve`, "TestFormation"},
-	{"README.md", `^make (up|kill-leader|down)`, "TestCompose"},
+	{"README.md", `^docker compose`, "TestCompose"},
+	{"compose.md", `^docker build`, "TestRabbitMQImage"},
 	{"install.md", `^(make release|sha256sum)`, "TestRelease"},
 	{"install.md", `^docker`, "TestCompose"},
 	{"install.md", `^helm`, "TestChart"},

@@ -223,7 +223,7 @@ func TestKubernetesManifests(t *testing.T) {
 	if set.ServiceName != "warren-nodes" || nodes.ClusterIP != "None" || !nodes.PublishNotReadyAddresses || set.PodManagementPolicy != "Parallel" {
 		t.Error("pods could not find each other before they are ready")
 	}
-	image, err := os.ReadFile(filepath.Join(harness.ModuleRoot(), "deploy", "Dockerfile"))
+	image, err := os.ReadFile(filepath.Join(harness.ModuleRoot(), "Dockerfile"))
 	must(t, err)
 	for _, port := range []string{"amqp", "http", "prometheus", "cluster-tcp"} {
 		number, _, _ := strings.Cut(ports[port], "/")

@@ -15,6 +15,7 @@ import (
 func TestMain(m *testing.M) {
 	code := m.Run()
 	stopShared(code != 0)
+	removeGoImage()
 	for _, dir := range []string{programs.dir, chaosBuild.dir, tutorialGo.dir, release.dir} {
 		if err := os.RemoveAll(dir); err != nil {
 			fmt.Fprintln(os.Stderr, "remove built programs:", err)

@@ -60,16 +60,13 @@ func debianImage(t *testing.T) {
 	}
 }
 
-// rabbitMQImage builds the image of deploy/Dockerfile.rabbitmq from the programs under test.
+// rabbitMQImage builds the Dockerfile's target rabbitmq.
 func rabbitMQImage(t *testing.T) string {
 	t.Helper()
-	debianImage(t)
 	image := fmt.Sprintf("warren:rabbitmq-test%d", os.Getpid())
-	context := filepath.Dir(imageContext(t))
-	cmd := exec.Command("docker", "build", "--build-arg", "BASE=warren-debian", "-f", filepath.Join(context, "deploy", "Dockerfile.rabbitmq"), "-t", image, context)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("docker build: %v\n%s", err, out)
-	}
+	_, err := outputOf("", "docker", "build", "--target", "rabbitmq", "-t", image,
+		"--build-arg", "GO_IMAGE="+goImage(t), "--build-arg", "BASE=warren-debian", ".")
+	must(t, err)
 	t.Cleanup(func() { _ = exec.Command("docker", "rmi", image).Run() })
 	return image
 }

@@ -108,9 +108,6 @@ func makeRelease(root, out, version string, platforms []string, base string) err
 			if err := r.packages(name, goarch, filepath.Join(scratch, name), files); err != nil {
 				return err
 			}
-			if err := r.image(name, goarch, builds[p]); err != nil {
-				return err
-			}
 		}
 		archive, err := pack(name, files)
 		if err != nil {
@@ -125,11 +122,6 @@ func makeRelease(root, out, version string, platforms []string, base string) err
 	}
 	if err := r.chart(); err != nil {
 		return err
-	}
-	if built := builds["linux/"+runtime.GOARCH]; base != "" && built != nil {
-		if err := r.rabbitMQImage(filepath.Join(scratch, "rabbitmq"), base, built); err != nil {
-			return err
-		}
 	}
 	return r.checksums()
 }

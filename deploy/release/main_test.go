@@ -4,11 +4,8 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
-	"os"
 	"slices"
 	"testing"
 )
@@ -59,35 +56,5 @@ func TestVersions(t *testing.T) {
 		if goodVersion.MatchString(version) != good {
 			t.Errorf("%q", version)
 		}
-	}
-}
-
-// TestImage reads the shipped Dockerfile: a release must understand all of its last stage.
-func TestImage(t *testing.T) {
-	text, err := os.ReadFile("../Dockerfile")
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, files, err := lastStage(string(text), os.DirFS("../.."), []file{{name: "bin/warren"}, {name: "bin/warrenctl"}, {name: "bin/warrenperf"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	var names []string
-	for _, f := range files {
-		names = append(names, fmt.Sprint(f.name, " ", f.owner))
-	}
-	if want := []string{"var/lib/warren/README 10001", "usr/bin/warren 0", "usr/bin/warrenctl 0"}; !slices.Equal(names, want) {
-		t.Errorf("files %q", names)
-	}
-	got, err := json.Marshal(c.Config)
-	want := `{"User":"10001:10001","ExposedPorts":{"15672/tcp":{},"15675/tcp":{},"15692/tcp":{},"1883/tcp":{},"5672/tcp":{},"7900/tcp":{}},` +
-		`"Env":["PATH=/usr/bin","WARREN_DATA_DIR=/var/lib/warren","WARREN_LOOPBACK_USERS="],"Entrypoint":["/usr/bin/warren"],"Cmd":["serve"],` +
-		`"Volumes":{"/var/lib/warren":{}},"Healthcheck":{"Test":["CMD","/usr/bin/warren","healthcheck"],` +
-		`"Interval":5000000000,"Timeout":5000000000,"StartPeriod":60000000000,"Retries":3}}`
-	if err != nil || string(got) != want {
-		t.Errorf("%v\n%s", err, got)
-	}
-	if _, _, err := lastStage("FROM x\nFROM scratch\nWORKDIR /x\n", nil, nil); err == nil {
-		t.Error("an unknown instruction was ignored")
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 )
 
 // nfpm runs in a module of its own, so that its dependencies stay out of go.mod.
@@ -78,41 +77,4 @@ func (r *release) chart() error {
 		return err
 	}
 	return r.save("warren-"+r.version+"-chart.tgz", archive)
-}
-
-// rabbitMQImage makes the image that replaces RabbitMQ's, for the platform of this machine. It runs
-// programs of its base, so it needs a docker engine.
-func (r *release) rabbitMQImage(dir, base string, built []file) error {
-	if err := exec.Command("docker", "info").Run(); err != nil {
-		fmt.Println("skipped the image that replaces RabbitMQ's: no docker engine answers")
-		return nil
-	}
-	files, err := readAll(r.root, []string{
-		"deploy/Dockerfile.rabbitmq", "deploy/rabbitmq/10-defaults.conf", "deploy/rabbitmq/docker-entrypoint.sh", "deploy/rabbitmq/gosu.sh",
-	}, "")
-	if err != nil {
-		return err
-	}
-	if err := writeAll(dir, append(files, built...)); err != nil {
-		return err
-	}
-	tag := "warren:" + r.version + "-rabbitmq"
-	name := fmt.Sprintf("warren-%s-linux-%s-rabbitmq-image.tar", r.version, runtime.GOARCH)
-	path := filepath.Join(dir, name)
-	for _, args := range [][]string{
-		{"build", "-q", "--build-arg", "BASE=" + base, "-f", filepath.Join(dir, "deploy", "Dockerfile.rabbitmq"), "-t", tag, dir},
-		{"save", "-o", path, tag},
-	} {
-		if said, err := exec.Command("docker", args...).CombinedOutput(); err != nil {
-			return fmt.Errorf("docker %s: %w\n%s", args[0], err, said)
-		}
-	}
-	archive, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	if archive, err = compress(archive); err != nil {
-		return err
-	}
-	return r.save(name+".gz", archive)
 }

@@ -56,7 +56,9 @@ services:
   script:
     image: ${IMAGE}
     command: bash -c "(rabbitmqctl wait --timeout 60 /tmp/pid && rabbitmqctl add_user late late && rabbitmqctl set_permissions -p / late '.*' '.*' '.*') & rabbitmq-server"
-    healthcheck: *health
+    healthcheck:
+      <<: *health
+      test: nc -z localhost 5672
 
   # As few rights as possible.
   restricted:
