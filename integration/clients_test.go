@@ -77,6 +77,54 @@ func TestKombu(t *testing.T) {
 	}
 }
 
+// TestJava runs RabbitMQ's client for Java, with its automatic recovery.
+func TestJava(t *testing.T) {
+	t.Parallel()
+	needProgram(t, "javac") // java compiles the source, which a runtime alone cannot
+	var jars []string
+	for _, name := range []string{"amqp-client", "slf4j-api", "slf4j-simple"} {
+		jars = append(jars, needFile(t, "/usr/share/java/"+name+".jar"))
+	}
+	runThroughLeaderKill(t, needProgram(t, "java"), "-cp", strings.Join(jars, ":"), "JavaClient.java")
+}
+
+// TestPHP runs php-amqplib, in a program that reconnects.
+func TestPHP(t *testing.T) {
+	t.Parallel()
+	needFile(t, "/usr/share/php/PhpAmqpLib/autoload.php")
+	runThroughLeaderKill(t, needProgram(t, "php"), "php_client.php")
+}
+
+// needFile returns the path of a file of a Debian package, as needProgram does for a program.
+func needFile(t *testing.T, path string) string {
+	t.Helper()
+	harness.MustBeExtended(t, path)
+	if _, err := os.Stat(path); err != nil {
+		missing(t, "%v (deploy/setup.sh installs it)", err)
+	}
+	return path
+}
+
+// runThroughLeaderKill runs a client program on three nodes. During its last check the program
+// prints the port of its node. That node becomes the leader, and is killed.
+func runThroughLeaderKill(t *testing.T, program string, args ...string) {
+	t.Helper()
+	c := startCluster(t, 3)
+	var addrs []string
+	byPort := map[string]*node{}
+	for _, n := range c.nodes {
+		_, port, _ := strings.Cut(n.AMQP, ":")
+		addrs, byPort[port] = append(addrs, n.AMQP), n
+	}
+	p := harness.StartProgram(t, clientsDir(), []string{"AMQP_ADDRS=" + strings.Join(addrs, ",")}, program, args...)
+	const connected = "connected to port "
+	home := byPort[strings.TrimPrefix(p.AwaitLine(t, connected, 1), connected)]
+	c.lead(t, home)
+	home.kill(t)
+	must(t, p.Wait(t))
+	wantChecks(t, p.Lines(), 8)
+}
+
 // TestCelery runs a thousand tasks on a worker that acknowledges late. Some tasks fail and are
 // retried, some run later. The leader, to which the worker is connected, is killed meanwhile. Every
 // result arrives. Only tasks that the worker held at that moment run twice.
