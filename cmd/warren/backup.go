@@ -59,7 +59,7 @@ func backup(cmd *cobra.Command, dir, name string, discardFrom uint64) (err error
 		b, err = datadir.Backup(cfg)
 		return err
 	}
-	if name == "-" {
+	if outfile.IsStdout(name) {
 		report, err = errs, write(cmd.OutOrStdout())
 	} else {
 		cfg.WorkIn = filepath.Dir(name)

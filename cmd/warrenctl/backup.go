@@ -44,7 +44,7 @@ func (o *options) backup(ctx context.Context, name string, progress io.Writer) e
 	if o.quiet || o.silent {
 		progress = io.Discard
 	}
-	if name == "-" {
+	if outfile.IsStdout(name) {
 		return o.fetchBackup(ctx, format.Raw(o.out), progress)
 	}
 	o.banner("Writing a backup of the cluster to %q ...", name)

@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"warren/cmd/internal/outfile"
 )
 
 func (o *options) definitionCommands() []*cobra.Command {
@@ -43,7 +45,8 @@ func (o *options) exportCommand() *cobra.Command {
 		}
 		ctx, cancel := o.deadline(cmd.Context())
 		defer cancel()
-		if args[0] != "-" {
+		stdout := outfile.IsStdout(args[0])
+		if !stdout {
 			o.banner("Exporting definitions in JSON to a file at %q ...", args[0])
 		}
 		b, _, err := o.do(ctx, http.MethodGet, path("definitions"), nil)
@@ -60,11 +63,11 @@ func (o *options) exportCommand() *cobra.Command {
 			return &exitError{code: exitSoftware, err: fmt.Errorf("definitions: %w", err)}
 		}
 		indented.WriteByte('\n')
-		if args[0] == "-" {
+		if stdout {
 			_, err = o.out.Write(indented.Bytes())
 			return err
 		}
-		// Definitions have password hashes.
+		// Definitions have password hashes. Writing in place keeps a pipe, a device or a mounted file.
 		if err := os.WriteFile(args[0], indented.Bytes(), 0o600); err != nil {
 			return dataError("could not write to file %s: %w", args[0], errors.Unwrap(err))
 		}

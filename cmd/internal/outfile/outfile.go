@@ -12,6 +12,19 @@ import (
 // ErrSpecial means that the name refers to a device, pipe or other special file.
 var ErrSpecial = errors.New("it is not a regular file; use - to write to standard output")
 
+// IsStdout reports whether a name stands for standard output: "-", or a path such as /dev/stdout.
+// The caller then writes to the open descriptor, so that a shell's >> appends.
+func IsStdout(name string) bool { return name == "-" || isOpenAs(name, os.Stdout) }
+
+func isOpenAs(name string, f *os.File) bool {
+	named, err := os.Stat(name)
+	if err != nil {
+		return false
+	}
+	open, err := f.Stat()
+	return err == nil && os.SameFile(named, open)
+}
+
 // Write creates or replaces a regular file with what write produces. The file appears once it is
 // complete and synced, readable by its owner only. A symbolic link is followed. A device, pipe or
 // other special file is refused, because the rename would destroy it.
@@ -52,7 +65,7 @@ func resolve(name string) (string, error) {
 	if err != nil {
 		return "", errors.Unwrap(err) // the caller names the file
 	}
-	if !info.Mode().IsRegular() {
+	if !info.Mode().IsRegular() || isOpenAs(name, os.Stderr) { // /dev/stderr may lead to a log file
 		return "", ErrSpecial
 	}
 	return filepath.EvalSymlinks(name)

@@ -45,3 +45,30 @@ func TestWrite(t *testing.T) {
 	}
 	want("new")
 }
+
+// With "2>> log", /dev/stderr is a link to a regular file, and so is /dev/stdout with ">> log".
+func TestRedirectedStreams(t *testing.T) {
+	dir := t.TempDir()
+	redirect := func(stream **os.File, name string) (link string) {
+		f, err := os.Create(filepath.Join(dir, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		before := *stream
+		*stream, link = f, f.Name()+"-link"
+		t.Cleanup(func() { *stream = before; f.Close() })
+		if err := os.Symlink(name, link); err != nil {
+			t.Fatal(err)
+		}
+		return link
+	}
+	stdout, stderr := redirect(&os.Stdout, "out"), redirect(&os.Stderr, "err")
+	for name, want := range map[string]bool{"-": true, stdout: true, stderr: false, stdout + "-missing": false} {
+		if got := IsStdout(name); got != want {
+			t.Errorf("IsStdout(%q) = %v", name, got)
+		}
+	}
+	if err := Write(stderr, func(io.Writer) error { return nil }); !errors.Is(err, ErrSpecial) {
+		t.Errorf("writing to the file behind standard error: %v", err)
+	}
+}
