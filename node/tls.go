@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"time"
 
 	"warren/node/certs"
@@ -83,13 +84,18 @@ func (n *Node) certificates() []status.Certificates {
 	cert, ca := n.certs.Expiry()
 	var all []status.Certificates
 	for _, l := range n.listeners() {
-		if l.Protocol == "amqp/ssl" || l.Protocol == "https" || l.Protocol == "clustering" && n.cfg.ClusterTLS {
+		if usesTLS(l.Protocol) || l.Protocol == "clustering" && n.cfg.ClusterTLS {
 			all = append(all, status.Certificates{
 				Listener: l, CertFile: n.cfg.TLS.Cert, CAFile: n.cfg.TLS.CA, CertExpires: cert, CAExpire: ca,
 			})
 		}
 	}
 	return all
+}
+
+// usesTLS reports whether a listener for clients has TLS. RabbitMQ's names of listeners show it.
+func usesTLS(listener string) bool {
+	return strings.HasSuffix(listener, "/ssl") || strings.HasPrefix(listener, "https")
 }
 
 // external returns the login by client certificate; nil if certificates are not verified.
