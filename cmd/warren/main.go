@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"warren/cmd/internal/usage"
 	"warren/cmd/warren/internal/settings"
 )
 
@@ -96,11 +97,12 @@ func rootCommand() *cobra.Command {
 		Short:         "A clustered, replicated message broker for AMQP 0-9-1 clients",
 		SilenceErrors: true,
 		SilenceUsage:  true,
-		Args:          cobra.NoArgs,
-		RunE:          func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+		Version:       versionLine(),
 	}
+	root.SetVersionTemplate("{{.Version}}\n")
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", ".FlagUsagesWrapped 100"))
 	root.AddCommand(serveCommand(), devCommand(), demoCommand(), doctorCommand(),
 		backupCommand(), restoreCommand(), recoverCommand(), verifyCommand(), resetCommand(), healthcheckCommand(), versionCommand())
+	usage.Explain(root)
 	return root
 }

@@ -34,7 +34,7 @@ func TestChecks(t *testing.T) {
 	}
 	f.expect(t, []string{"check_alarms"}, 0, "Asking node NODE to report any resource alarms in the cluster ...\nNode NODE reported no alarms, local or clusterwide\n", "")
 	f.expect(t, []string{"check_running", "--formatter", "json"}, 0, "{\n  \"answer\": {\n    \"status\": \"ok\"\n  },\n  \"node\": \"NODE\",\n  \"result\": \"ok\"\n}\n", "")
-	f.expect(t, []string{"check_running", "x"}, 64, "", "Error: unknown command \"x\" for \"warrenctl check_running\"\nSee 'warrenctl --help'.\n")
+	f.expect(t, []string{"check_running", "x"}, 64, "", "Error: too many arguments\nUsage: warrenctl check_running [flags]\nSee 'warrenctl --help'.\n")
 
 	f = newFake(t, answers{
 		checks + "ready-to-serve-clients":                                        failed(`"reason":"no quorum"`),

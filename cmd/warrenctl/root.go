@@ -17,6 +17,7 @@ import (
 
 	"warren/cmd/internal/rabbitmq"
 	"warren/cmd/internal/release"
+	"warren/cmd/internal/usage"
 	"warren/cmd/warrenctl/internal/format"
 )
 
@@ -89,6 +90,7 @@ func (o *options) execute(ctx context.Context, args []string, stdin io.Reader, s
 	case adminName:
 		root = o.adminRoot()
 	}
+	usage.Explain(root)
 	root.SetArgs(args)
 	root.SetIn(stdin)
 	root.SetOut(stdout)

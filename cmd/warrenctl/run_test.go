@@ -186,8 +186,10 @@ func TestUsageErrors(t *testing.T) {
 	}{
 		{[]string{"list_vhosts", "nmae", "name", "x"}, "Error: list_vhosts has no column nmae, x. Columns: name, tracing, description, tags, default_queue_type, protected_from_deletion, cluster_state, metadata, messages, messages_ready, messages_unacknowledged\n"},
 		{[]string{"list_nothing"}, "Error: unknown command \"list_nothing\" for \"warrenctl\"\nSee 'warrenctl --help'.\n"},
-		{[]string{"status", "x"}, "Error: unknown command \"x\" for \"warrenctl status\"\nSee 'warrenctl --help'.\n"},
-		{[]string{"forget_cluster_node"}, "Error: accepts 1 arg(s), received 0\nSee 'warrenctl --help'.\n"},
+		{[]string{"list-queus"}, "Error: unknown command \"list-queus\" for \"warrenctl\" (did you mean list_queues?)\nSee 'warrenctl --help'.\n"},
+		{[]string{"status", "--vhots"}, "Error: unknown flag: --vhots (did you mean --vhost?)\nSee 'warrenctl --help'.\n"},
+		{[]string{"status", "x"}, "Error: too many arguments\nUsage: warrenctl status [flags]\nSee 'warrenctl --help'.\n"},
+		{[]string{"forget_cluster_node"}, "Error: missing arguments\nUsage: warrenctl forget_cluster_node NODE [flags]\nSee 'warrenctl --help'.\n"},
 		{[]string{"status", "--nonsense"}, "Error: unknown flag: --nonsense\nSee 'warrenctl --help'.\n"},
 		{[]string{"status", "-n", "ftp://x"}, "Error: node \"ftp://x\": scheme \"ftp\" is neither http nor https\n"},
 		{[]string{"status", "-n", "http://"}, "Error: node \"http://\": the host is missing\n"},

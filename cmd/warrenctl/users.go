@@ -10,9 +10,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"warren/node/suggest"
 )
 
 // object is a JSON object.
@@ -150,15 +153,23 @@ func (o *options) authenticateCommand() *cobra.Command {
 	}
 }
 
+// knownTags grant rights. Users may have other tags too, as in RabbitMQ.
+var knownTags = []string{"administrator", "monitoring", "policymaker", "management", "impersonator"}
+
 func (o *options) setTagsCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "set_user_tags NAME [TAG...]",
 		Short: "Replace the tags of a user",
-		Long:  `Replace the tags of a user: administrator, monitoring, policymaker, management, impersonator or others.`,
+		Long:  "Replace the tags of a user: " + strings.Join(knownTags, ", ") + " or others.",
 		Args:  cobra.MinimumNArgs(1),
 		RunE: o.run(func(ctx context.Context, _ *cobra.Command, args []string) error {
 			tags := append([]string{}, args[1:]...)
 			o.banner("Setting tags for user \"%s\" to [%s] ...", args[0], strings.Join(tags, ", "))
+			for _, tag := range tags {
+				if hint := suggest.Hint(tag, knownTags); hint != "" && !slices.Contains(knownTags, tag) {
+					fmt.Fprintf(o.errs, "Warning: tag %q grants no rights%s\n", tag, hint)
+				}
+			}
 			err := o.put(ctx, path("users", args[0], "tags"), object{"tags": tags})
 			return userMissing(err, args[0])
 		}),

@@ -139,3 +139,9 @@ func TestSecretFromInput(t *testing.T) {
 		t.Error("the hash is not of the password")
 	}
 }
+
+func TestMistypedTag(t *testing.T) {
+	f := newFake(t, answers{"PUT /api/users/ops/tags": {204, ""}})
+	f.expect(t, []string{"-q", "set_user_tags", "ops", "admin", "monitoring", "billing"}, 0, "",
+		"Warning: tag \"admin\" grants no rights (did you mean administrator?)\n")
+}

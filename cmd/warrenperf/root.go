@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"warren/cmd/internal/usage"
 	"warren/cmd/warrenperf/internal/load"
 )
 
@@ -30,6 +31,7 @@ func (e *runError) Unwrap() error { return e.err }
 // to stderr.
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	root := rootCommand()
+	usage.Explain(root)
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(stderr)

@@ -116,6 +116,16 @@ func Known(name string, operator bool) bool {
 	return k != nil && (!operator || k.operator)
 }
 
+// Keys returns the settings that a policy, or an operator policy, may have.
+func Keys(operator bool) (names []string) {
+	for _, k := range keys {
+		if !operator || k.operator {
+			names = append(names, k.name)
+		}
+	}
+	return names
+}
+
 func find(name string) *key {
 	for i := range keys {
 		if keys[i].name == name {

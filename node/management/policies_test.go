@@ -23,7 +23,8 @@ func TestPolicies(t *testing.T) {
 			`{"pattern":"a"}`:                                              "no policy provided",
 			`{"pattern":"a","definition":{}}`:                              "no policy provided",
 			`{"pattern":"a","definition":{"max-length":-1}}`:               "-1 is not a valid maximum length",
-			`{"pattern":"a","definition":{"ho-mode":"all"}}`:               `[{<<\"ho-mode\">>,<<\"all\">>}] are not recognised policy settings`,
+			`{"pattern":"a","definition":{"ho-mode":"all"}}`:               `[{<<\"ho-mode\">>,<<\"all\">>}] are not recognised policy settings (did you mean ha-mode?)`,
+			`{"pattern":"a","definition":{"colour":1}}`:                    `[{<<\"colour\">>,1}] are not recognised policy settings`,
 			`{"pattern":"a","priority":"1","definition":{"max-length":1}}`: `priority should be a number, actually was \"1\"`,
 			`{"pattern":"a","priority":1.5,"definition":{"max-length":1}}`: `priority should be a number, actually was 1.5`,
 		} {

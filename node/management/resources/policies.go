@@ -2,8 +2,10 @@ package resources
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -12,6 +14,7 @@ import (
 	"warren/fsm/command"
 	"warren/fsm/policy"
 	"warren/node/management/request"
+	"warren/node/suggest"
 )
 
 func policyRoutes(h handlers) []request.Route {
@@ -114,7 +117,25 @@ func (p policyCalls) put(c *call) error {
 		return err
 	}
 	_, missing := p.find(c)
-	return c.DoPut(cmd, missing == nil)
+	return p.withHint(c.DoPut(cmd, missing == nil), body.Definition)
+}
+
+// withHint adds to a refusal what the first unknown key of a definition probably means.
+func (p policyCalls) withHint(err error, definition settings) error {
+	var refusal *request.Failure
+	if !errors.As(err, &refusal) || refusal.Status != http.StatusBadRequest {
+		return err
+	}
+	for _, key := range slices.Sorted(maps.Keys(definition)) {
+		if policy.Known(key, false) {
+			continue
+		}
+		if hint := suggest.Hint(key, policy.Keys(p.operator)); hint != "" {
+			return request.NewFailure(refusal.Status, refusal.Type, strings.TrimSuffix(refusal.Reason, "\n")+hint+"\n")
+		}
+		break
+	}
+	return err
 }
 
 // policyBody is a policy in a request, a parameter or a file of definitions.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"warren/node/suggest"
 )
 
 // A verb is a command that a user may type while the cluster runs.
@@ -34,8 +36,10 @@ func parseRequest(line string, nodes int) (request, error) {
 	if len(words) == 0 {
 		return request{}, nil
 	}
+	var others []string
 	for _, v := range verbs {
 		if v.name != words[0] {
+			others = append(others, v.name)
 			continue
 		}
 		if !v.node {
@@ -53,7 +57,7 @@ func parseRequest(line string, nodes int) (request, error) {
 		}
 		return request{v.name, i}, nil
 	}
-	return request{}, fmt.Errorf("unknown command %q: type help", words[0])
+	return request{}, fmt.Errorf("unknown command %q%s: type help", words[0], suggest.Hint(words[0], others))
 }
 
 func helpText() string {

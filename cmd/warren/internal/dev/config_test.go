@@ -121,7 +121,7 @@ func TestParseRequest(t *testing.T) {
 	}
 	bad := map[string]string{
 		"kill": "number of a node", "kill 3": "0 to 2", "kill -1": "0 to 2", "kill x": "0 to 2", "kill 1 2": "number of a node",
-		"status 1": "no argument", "kil 1": "unknown command",
+		"status 1": "no argument", "kil 1": "did you mean kill?",
 	}
 	for line, want := range bad {
 		if got, err := parseRequest(line, 3); err == nil || !strings.Contains(err.Error(), want) {

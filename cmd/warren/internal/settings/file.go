@@ -6,6 +6,8 @@ import (
 	"io"
 	"strings"
 	"unicode/utf8"
+
+	"warren/node/suggest"
 )
 
 // maxLine is the longest line of a file, in bytes.
@@ -34,7 +36,7 @@ func parseFile(name string, r io.Reader) (map[*Setting]entry, error) {
 		}
 		s := find(key)
 		if s == nil {
-			return nil, fmt.Errorf("%s:%d: unknown setting %q%s", name, n, key, suggest(key))
+			return nil, fmt.Errorf("%s:%d: unknown setting %q%s", name, n, key, keyHint(key))
 		}
 		if before, twice := found[s]; twice {
 			return nil, fmt.Errorf("%s:%d: %s was already set in line %d", name, n, key, before.line)
@@ -85,12 +87,11 @@ func parseValue(value string) (string, error) {
 	return value, nil
 }
 
-// suggest returns the key that was probably meant: the one with the same letters apart from dots,
-// dashes and case.
-func suggest(key string) string {
-	plain := strings.NewReplacer("-", "_", ".", "_").Replace(strings.ToLower(key))
-	if s := find(plain); s != nil {
-		return fmt.Sprintf(" (did you mean %s?)", s.Key())
+// keyHint returns what a user probably meant by an unknown key, for the end of an error.
+func keyHint(key string) string {
+	hint := suggest.Hint(key, names((*Setting).Key))
+	if hint == "" && strings.Contains(key, ".") { // only RabbitMQ's keys have dots
+		return rabbitMQHint
 	}
-	return ""
+	return hint
 }

@@ -4,12 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"sort"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
 
 	"warren/cmd/internal/rabbitmq"
+	"warren/node/suggest"
 )
 
 // A flagValue keeps the text of a flag. It checks the text at once, so that the error names the
@@ -54,6 +56,17 @@ type Lookup func(name string) (value string, set bool)
 // the file overrides RabbitMQ's configuration, and that overrides defaults. Flags must be parsed
 // and include those of AddFlags. Errors name the source of a bad value.
 func Load(flags *pflag.FlagSet, env Lookup) (Values, error) {
+	v, err := loadValues(flags, env)
+	name := source(flags, env, ConfigFlag, ConfigEnv)
+	if err != nil && filepath.Base(name) == "rabbitmq.conf" && !strings.HasSuffix(err.Error(), rabbitMQHint) {
+		err = fmt.Errorf("%w%s", err, rabbitMQHint)
+	}
+	return v, err
+}
+
+const rabbitMQHint = "; to read a rabbitmq.conf, pass its directory to --" + RabbitMQFlag + " instead of --" + ConfigFlag
+
+func loadValues(flags *pflag.FlagSet, env Lookup) (Values, error) {
 	file, err := loadFiles(flags, env)
 	if err != nil {
 		return Values{}, err
@@ -177,20 +190,17 @@ func (v *Values) checkTLS() error {
 }
 
 // UnknownVariables returns the WARREN_* names in environ (NAME=value, like os.Environ) that are no
-// setting, sorted. They may be misspelt, or unrelated: Kubernetes sets WARREN_SERVICE_HOST for a
-// service named warren. So they cause a warning, not an error.
+// setting, sorted, each with a hint if it looks mistyped. They may be unrelated: Kubernetes sets
+// WARREN_SERVICE_HOST for a service named warren. So they cause a warning, not an error.
 func UnknownVariables(environ []string) []string {
-	known := map[string]bool{ConfigEnv: true, RabbitMQEnv: true}
-	for _, s := range table {
-		known[s.Env()] = true
-	}
+	known := append(names((*Setting).Env), ConfigEnv, RabbitMQEnv)
 	var unknown []string
 	for _, e := range environ {
 		name, _, _ := strings.Cut(e, "=")
-		if strings.HasPrefix(name, envPrefix) && !known[name] {
-			unknown = append(unknown, name)
+		if strings.HasPrefix(name, envPrefix) && !slices.Contains(known, name) {
+			unknown = append(unknown, name+suggest.Hint(name, known))
 		}
 	}
-	sort.Strings(unknown)
+	slices.Sort(unknown)
 	return unknown
 }

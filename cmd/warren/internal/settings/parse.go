@@ -226,11 +226,15 @@ func list(at func(*Values) *[]string) setter {
 	return field(at, func(s string) ([]string, error) { return splitList(s), nil })
 }
 
+// addresses reads a list of cluster addresses. One without a port gets the default port.
 func addresses(at func(*Values) *[]string) setter {
 	return field(at, func(s string) ([]string, error) {
 		all := splitList(s)
-		for _, a := range all {
-			if err := checkAddress(a, true); err != nil {
+		for i, a := range all {
+			if host := strings.Trim(a, "[]"); !strings.Contains(a, ":") || net.ParseIP(host) != nil {
+				all[i] = net.JoinHostPort(host, clusterPort)
+			}
+			if err := checkAddress(all[i], true); err != nil {
 				return nil, fmt.Errorf("%q: %w", a, err)
 			}
 		}

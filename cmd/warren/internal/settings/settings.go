@@ -170,3 +170,12 @@ func find(key string) *Setting {
 	}
 	return nil
 }
+
+// names returns one name of each setting, such as its key.
+func names(name func(*Setting) string) []string {
+	all := make([]string, len(table))
+	for i, s := range table {
+		all[i] = name(s)
+	}
+	return all
+}

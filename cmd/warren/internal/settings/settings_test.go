@@ -218,6 +218,8 @@ func TestErrorsNameTheirOrigin(t *testing.T) {
 	}{
 		{"unknown key", "log_level = info\n\nlisteners = 1\n", nil, nil, []string{"warren.conf:3:", `unknown setting "listeners"`}},
 		{"nearly a key", "log.level = info\n", nil, nil, []string{"warren.conf:1:", "did you mean log_level?"}},
+		{"a typo in a key", "log_lvel = info\n", nil, nil, []string{"did you mean log_level?"}},
+		{"a key of RabbitMQ", "listeners.tcp.default = 5672\n", nil, nil, []string{"warren.conf:1:", "--rabbitmq-config"}},
 		{"no equals sign", "log_level info\n", nil, nil, []string{"warren.conf:1:", "key = value"}},
 		{"no key", "= info\n", nil, nil, []string{"warren.conf:1:", "no key"}},
 		{"twice", "expect = 1\nexpect = 1\n", nil, nil, []string{"warren.conf:2:", "already set in line 1"}},
@@ -285,7 +287,7 @@ func TestWatermark(t *testing.T) {
 
 func TestUnknownVariables(t *testing.T) {
 	got := UnknownVariables([]string{"WARREN_JION=a", "WARREN_JOIN=b", "WARREN_CONFIG=c", "PATH=d", "WARREN_A=e"})
-	if want := []string{"WARREN_A", "WARREN_JION"}; !reflect.DeepEqual(got, want) {
+	if want := []string{"WARREN_A", "WARREN_JION (did you mean WARREN_JOIN?)"}; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
@@ -345,4 +347,23 @@ func FuzzFile(f *testing.F) {
 			_ = s.set(new(Values), e.value)
 		}
 	})
+}
+
+func TestConfigOfRabbitMQ(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "rabbitmq.conf")
+	for _, text := range []string{"heartbeat = 60\n", "listeners.tcp.default = 5672\n"} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := load(t, "", nil, "--config", name); err == nil || strings.Count(err.Error(), "--rabbitmq-config") != 1 {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
+func TestJoinTakesTheDefaultPort(t *testing.T) {
+	v, err := load(t, "", nil, "--join", "a,b:1,10.0.0.7,::1,[::2],[::3]:1")
+	if got := strings.Join(v.Join, " "); err != nil || got != "a:7900 b:1 10.0.0.7:7900 [::1]:7900 [::2]:7900 [::3]:1" {
+		t.Errorf("%s, %v", got, err)
+	}
 }

@@ -13,6 +13,8 @@ const (
 	groupProcess = "Process"
 )
 
+const clusterPort = "7900"
+
 var table = []*Setting{
 	{
 		Flag: "data-dir", Arg: "DIR", Default: "warren-data", Group: groupNode,
@@ -50,7 +52,7 @@ var table = []*Setting{
 		set:     optionalListener(func(v *Values) *string { return &v.MetricsAddr }),
 	},
 	{
-		Flag: "cluster-addr", Arg: "[HOST]:PORT", Default: ":7900", Group: groupListen,
+		Flag: "cluster-addr", Arg: "[HOST]:PORT", Default: ":" + clusterPort, Group: groupListen,
 		Meaning: "address for other nodes, TCP and UDP; keep clients out with a firewall; without a cluster-secret, only the loopback address",
 		set:     address(func(v *Values) *string { return &v.ClusterAddr }),
 	},
@@ -130,8 +132,8 @@ var table = []*Setting{
 		set:     text(func(v *Values) *string { return &v.ClusterName }),
 	},
 	{
-		Flag: "join", Arg: "HOST:PORT,...", Default: "", Group: groupCluster,
-		Meaning: "cluster addresses of the nodes, separated by commas; may include this node; empty: a single node",
+		Flag: "join", Arg: "HOST[:PORT],...", Default: "", Group: groupCluster,
+		Meaning: "cluster addresses of the nodes, separated by commas; the default port is " + clusterPort + "; may include this node; empty: a single node",
 		set:     addresses(func(v *Values) *[]string { return &v.Join }),
 	},
 	{
