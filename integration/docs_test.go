@@ -65,6 +65,7 @@ var shownElsewhere = []struct{ document, command, test string }{
 	{"cluster.md", `^warrenctl forget_cluster_node`, "TestRemoveRunningNodes"},
 	{"troubleshooting.md", `^warrenctl add_member`, "TestWipedNode"},
 	{"troubleshooting.md", `^warren serve`, "TestFormation"},
+	{"balancers.md", `^warren serve`, "TestBehindBalancer"},
 	{"security.md", `^warren serve`, "TestTLS"},
 	{"backup.md", `^warrenctl backup|^warren restore`, "TestBackup"},
 	{"backup.md", `^warren backup`, "TestRunbookMajorityLost"},

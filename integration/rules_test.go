@@ -108,6 +108,7 @@ var homes = map[string][]string{
 	"github.com/prometheus/client_golang": {"node"},
 	"github.com/prometheus/common":        {"node"},
 	"github.com/dlclark/regexp2":          {"node/guard"},
+	"github.com/pires/go-proxyproto":      {"node/listen"},
 	"github.com/coder/websocket":          {"node/websocket"},
 	"github.com/rabbitmq/amqp091-go":      {"integration", "cmd/warren", "cmd/warrenperf", "node/shovel"},
 }

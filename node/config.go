@@ -2,6 +2,7 @@ package node
 
 import (
 	"log/slog"
+	"net/netip"
 	"time"
 
 	"warren/fsm"
@@ -32,6 +33,10 @@ type Config struct {
 	ClusterSecrets []string // see cluster.Config.Secrets
 
 	MetricsAddr string // for Prometheus; default: only /metrics at HTTPAddr
+
+	ProxyProtocol  []string       // ports that accept a PROXY header, with or without TLS: amqp, mqtt, web-mqtt, http
+	ProxyTrusted   []netip.Prefix // the peers that may send one
+	HTTPPathPrefix string         // a second path for the API and the UI, such as /mq; default: none
 
 	AMQPSAddr string // AMQP over TLS; default: none
 	MQTTSAddr string // MQTT over TLS; default: none

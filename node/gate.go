@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"net"
 	"net/http"
+	"slices"
 	"time"
 
 	"warren/node/listen"
@@ -30,7 +31,11 @@ func (n *Node) newGate() *listen.Gate {
 			return pending, max(n.limits.Memory()/pendingPart, minPendingMemory)
 		},
 		Closed: func(remote net.Addr, why listen.Reason) {
-			if why != listen.TimedOut { // idle HTTP connections are normal
+			switch why {
+			case listen.TimedOut: // idle HTTP connections are normal
+			case listen.BadProxyHeader, listen.UntrustedProxy:
+				n.log.Warn("PROXY header refused; see --proxy-protocol, --proxy-trusted and docs/balancers.md", "remote", remote, "reason", why)
+			default:
 				n.log.Warn("connection closed before its login; see docs/limits.md", "remote", remote, "reason", why)
 			}
 		},
@@ -51,13 +56,23 @@ func (n *Node) descriptors() (pending, admitted int) {
 // loginTimeout backs up the timeouts of the protocols, which tell the client why they close.
 func (n *Node) loginTimeout() time.Duration { return 2*n.handshakeTimeout() + loginSlack }
 
+// gated puts a port behind the gate. If Config.ProxyProtocol names its protocol, it accepts PROXY
+// headers.
+func (n *Node) gated(protocol string, l net.Listener, timeout func() time.Duration) net.Listener {
+	l = n.gate.Listener(l, timeout)
+	if slices.Contains(n.cfg.ProxyProtocol, protocol) {
+		l = listen.Proxied(l, n.cfg.ProxyTrusted, n.handshakeTimeout)
+	}
+	return l
+}
+
 // listenHTTP opens a port for HTTP.
-func (n *Node) listenHTTP(addr string) (net.Listener, error) {
+func (n *Node) listenHTTP(protocol, addr string) (net.Listener, error) {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
 		return nil, err
 	}
-	return n.gate.Listener(l, func() time.Duration { return max(httpIdle, n.loginTimeout()) }), nil
+	return n.gated(protocol, l, func() time.Duration { return max(httpIdle, n.loginTimeout()) }), nil
 }
 
 // serverTLS returns the configuration of a port for clients. With askCert, it asks for their

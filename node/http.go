@@ -14,12 +14,24 @@ import (
 
 // openHTTP serves all ports for HTTP.
 func (n *Node) openHTTP() {
-	n.http = n.newHTTP(n.withWebMQTT(n.running, n.whenOpen(func() http.Handler { return n.api })))
+	n.http = n.newHTTP(withPrefix(n.cfg.HTTPPathPrefix, n.withWebMQTT(n.running, n.whenOpen(func() http.Handler { return n.api }))))
 	for _, l := range []net.Listener{n.web, n.webs} {
 		n.serveHTTP(n.http, l)
 	}
 	n.serveOperator()
 	n.serveMetrics()
+}
+
+// withPrefix serves h below a path too. The plain paths stay, so probes and warrenctl need not know
+// the prefix.
+func withPrefix(prefix string, h http.Handler) http.Handler {
+	if prefix == "" {
+		return h
+	}
+	mux := http.NewServeMux()
+	mux.Handle("/", h)
+	mux.Handle(prefix+"/", http.StripPrefix(prefix, h)) // also adds the slash that the UI's relative links need
+	return mux
 }
 
 // listenMetrics opens the port for Prometheus. The default one may be taken by another node of this
@@ -28,7 +40,7 @@ func (n *Node) listenMetrics() (err error) {
 	if n.cfg.MetricsAddr == "" {
 		return nil
 	}
-	n.scrape, err = n.listenHTTP(n.cfg.MetricsAddr)
+	n.scrape, err = n.listenHTTP("metrics", n.cfg.MetricsAddr)
 	switch {
 	case err == nil:
 		return nil

@@ -21,13 +21,13 @@ const (
 )
 
 // listenClients adds a listener for clients, which is paused until keepListening.
-func (n *Node) listenClients(addr string) (net.Listener, error) {
+func (n *Node) listenClients(protocol, addr string) (net.Listener, error) {
 	l, err := listen.New(addr)
 	if err != nil {
 		return nil, err // not a net.Listener that holds a nil pointer
 	}
 	n.pausable = append(n.pausable, l)
-	return n.gate.Listener(l, n.loginTimeout), nil
+	return n.gated(protocol, l, n.loginTimeout), nil
 }
 
 // keepListening accepts clients while the node can serve them, until ctx ends.

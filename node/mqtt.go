@@ -24,14 +24,14 @@ const webMQTTPath = "/ws"
 
 // listenMQTT opens the ports for MQTT without TLS.
 func (n *Node) listenMQTT() error {
-	l, err := n.listenUnlessTaken(n.cfg.MQTTAddr, DefaultMQTTAddr)
+	l, err := n.listenUnlessTaken("mqtt", n.cfg.MQTTAddr, DefaultMQTTAddr)
 	if err != nil {
 		return fmt.Errorf("listen for MQTT: %w", err)
 	}
 	if l != nil {
 		n.clientPorts = append(n.clientPorts, clientPort{l, "mqtt", n.mqttClients(mqtt.Protocol)})
 	}
-	if l, err = n.listenUnlessTaken(n.cfg.WebMQTTAddr, DefaultWebMQTTAddr); err != nil {
+	if l, err = n.listenUnlessTaken("web-mqtt", n.cfg.WebMQTTAddr, DefaultWebMQTTAddr); err != nil {
 		return fmt.Errorf("listen for MQTT over WebSockets: %w", err)
 	}
 	if l != nil {
@@ -42,11 +42,11 @@ func (n *Node) listenMQTT() error {
 
 // listenUnlessTaken adds a listener for clients, unless the address is empty. The default address may
 // be taken by another broker of this machine: then the listener is nil.
-func (n *Node) listenUnlessTaken(addr, usual string) (net.Listener, error) {
+func (n *Node) listenUnlessTaken(protocol, addr, usual string) (net.Listener, error) {
 	if addr == "" {
 		return nil, nil
 	}
-	l, err := n.listenClients(addr)
+	l, err := n.listenClients(protocol, addr)
 	if addr != usual {
 		return l, err
 	}

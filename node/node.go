@@ -206,14 +206,14 @@ func (n *Node) open() (err error) {
 	ctx := n.running
 	// The listeners come first: a port in use is the most likely error, and there is nothing to
 	// undo yet. Clients are refused until the node can serve them.
-	if n.amqp, err = n.listenClients(n.cfg.AMQPAddr); err != nil {
+	if n.amqp, err = n.listenClients("amqp", n.cfg.AMQPAddr); err != nil {
 		return fmt.Errorf("listen for AMQP: %w", err)
 	}
 	n.clientPorts = append(n.clientPorts, clientPort{n.amqp, "amqp", n.amqpClients()})
 	if err := n.listenMQTT(); err != nil {
 		return err
 	}
-	if n.web, err = n.listenHTTP(n.cfg.HTTPAddr); err != nil {
+	if n.web, err = n.listenHTTP("http", n.cfg.HTTPAddr); err != nil {
 		return fmt.Errorf("listen for HTTP: %w", err)
 	}
 	if err := n.listenMetrics(); err != nil {

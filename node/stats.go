@@ -75,7 +75,7 @@ func (n *Node) Counted() map[string]uint64 {
 	}
 	counted["channel_created"], counted["channel_closed"] = t.ChannelsOpened, t.ChannelsClosed
 	counted["pending"], counted["share_refused"], counted["buffers_evicted"] = uint64(n.gate.Pending()), n.limits.Refused(), n.aborted.Load()
-	for _, why := range []listen.Reason{listen.Evicted, listen.TimedOut, listen.TooLarge} {
+	for _, why := range []listen.Reason{listen.Evicted, listen.TimedOut, listen.TooLarge, listen.BadProxyHeader, listen.UntrustedProxy} {
 		counted["pending_"+string(why)] = n.gate.Closed(why)
 	}
 	return counted

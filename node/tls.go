@@ -32,28 +32,28 @@ func (n *Node) listenTLS() (err error) {
 		return err
 	}
 	if n.cfg.AMQPSAddr != "" {
-		l, err := n.listenClients(n.cfg.AMQPSAddr)
+		l, err := n.listenClients("amqp", n.cfg.AMQPSAddr)
 		if err != nil {
 			return fmt.Errorf("listen for AMQP with TLS: %w", err)
 		}
 		n.clientPorts = append(n.clientPorts, clientPort{n.withTLS(l), "amqp/ssl", n.amqpClients()})
 	}
 	if n.cfg.MQTTSAddr != "" {
-		l, err := n.listenClients(n.cfg.MQTTSAddr)
+		l, err := n.listenClients("mqtt", n.cfg.MQTTSAddr)
 		if err != nil {
 			return fmt.Errorf("listen for MQTT with TLS: %w", err)
 		}
 		n.clientPorts = append(n.clientPorts, clientPort{n.withTLS(l), "mqtt/ssl", n.mqttClients(mqtt.Protocol)})
 	}
 	if n.cfg.WebMQTTSAddr != "" {
-		l, err := n.listenClients(n.cfg.WebMQTTSAddr)
+		l, err := n.listenClients("web-mqtt", n.cfg.WebMQTTSAddr)
 		if err != nil {
 			return fmt.Errorf("listen for MQTT over WebSockets with TLS: %w", err)
 		}
 		n.clientPorts = append(n.clientPorts, n.webMQTT(tls.NewListener(session.Listener(l), n.serverTLS(false)), "https/web-mqtt"))
 	}
 	if n.cfg.HTTPSAddr != "" {
-		l, err := n.listenHTTP(n.cfg.HTTPSAddr)
+		l, err := n.listenHTTP("http", n.cfg.HTTPSAddr)
 		if err != nil {
 			return fmt.Errorf("listen for HTTP with TLS: %w", err)
 		}

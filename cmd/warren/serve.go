@@ -298,6 +298,10 @@ func nodeConfig(v settings.Values, log *slog.Logger) (node.Config, error) {
 		MQTTAddr:         v.MQTTAddr,
 		WebMQTTAddr:      v.WebMQTTAddr,
 
+		ProxyProtocol:  v.ProxyProtocol,
+		ProxyTrusted:   v.ProxyTrusted,
+		HTTPPathPrefix: v.HTTPPathPrefix,
+
 		AMQPSAddr: v.AMQPSAddr,
 		MQTTSAddr: v.MQTTSAddr,
 		HTTPSAddr: v.HTTPSAddr,

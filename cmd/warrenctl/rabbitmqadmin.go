@@ -104,11 +104,12 @@ func (o *options) adminRoot() *cobra.Command {
 the rabbitmqadmin of RabbitMQ 3.13 that scripts use most. 'rabbitmqctl' has more.`,
 		SilenceUsage: true, SilenceErrors: true,
 	}
-	var host, port, output string
+	var host, port, prefix, output string
 	var tls bool
 	f := root.PersistentFlags()
 	f.StringVarP(&host, "host", "H", "localhost", "`HOST` of the node")
 	f.StringVarP(&port, "port", "P", defaultPort, "`PORT` of its HTTP API")
+	f.StringVar(&prefix, "path-prefix", "", "`PATH` before /api, such as /mq")
 	f.StringVarP(&o.vhost, "vhost", "V", "", "`VHOST` of the objects (default: /, and all for list)")
 	f.StringVarP(&o.user, "username", "u", "", "`NAME` to log in with (default: RABBITMQ_DEFAULT_USER, or guest)")
 	f.StringVarP(&o.password, "password", "p", "", "`PASSWORD` to log in with (default: RABBITMQ_DEFAULT_PASS, or guest)")
@@ -126,7 +127,7 @@ the rabbitmqadmin of RabbitMQ 3.13 that scripts use most. 'rabbitmqctl' has more
 		if tls {
 			scheme = "https://"
 		}
-		o.nodes = []string{scheme + host + ":" + port}
+		o.nodes = []string{scheme + host + ":" + port + "/" + strings.Trim(prefix, "/")}
 		return o.check()
 	}
 	root.AddCommand(

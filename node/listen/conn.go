@@ -15,7 +15,9 @@ import (
 type Conn struct {
 	net.Conn
 	gate    *Gate
+	remote  net.Addr // the client's; a PROXY header changes it and address before Accept returns
 	address string
+	unread  []byte // read together with that header
 	timeout time.Duration
 	done    chan struct{} // closed if the connection is closed while it is pending
 
@@ -48,6 +50,9 @@ func Find(conn net.Conn) *Conn {
 
 // Unwrap returns the system's connection. A caller may write to it, but must read from c.
 func (c *Conn) Unwrap() net.Conn { return c.Conn }
+
+// RemoteAddr implements net.Conn.
+func (c *Conn) RemoteAddr() net.Addr { return c.remote }
 
 func (c *Conn) cost() int64 { return connCost + c.received*byteCost }
 
@@ -119,8 +124,14 @@ func (c *Conn) whilePending(f func(*Gate)) bool {
 }
 
 // Read implements net.Conn.
-func (c *Conn) Read(p []byte) (int, error) {
-	n, err := c.Conn.Read(p)
+func (c *Conn) Read(p []byte) (n int, err error) {
+	if len(c.unread) == 0 {
+		n, err = c.Conn.Read(p)
+	} else if n = copy(p, c.unread); n < len(c.unread) {
+		c.unread = c.unread[n:]
+	} else {
+		c.unread = nil // frees the buffer
+	}
 	if n == 0 || c.unmetered.Load() {
 		return n, err
 	}
@@ -128,6 +139,10 @@ func (c *Conn) Read(p []byte) (int, error) {
 	c.whilePending(func(g *Gate) { total = c.count(int64(n)) })
 	if total > MaxBytes {
 		c.drop(TooLarge)
+		return 0, net.ErrClosed
+	}
+	if total == int64(n) && isProxyHeader(p[:n]) { // the protocol's own error would not name the cause
+		c.drop(UntrustedProxy)
 		return 0, net.ErrClosed
 	}
 	c.gate.evictExcess()

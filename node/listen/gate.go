@@ -50,6 +50,9 @@ const (
 	Evicted  Reason = "evicted"
 	TimedOut Reason = "timeout"
 	TooLarge Reason = "too_large"
+
+	BadProxyHeader Reason = "bad_proxy_header"
+	UntrustedProxy Reason = "untrusted_proxy" // a PROXY header that the port does not accept from this peer
 )
 
 // GateConfig is what NewGate needs. The Gate calls its functions from any goroutine.
@@ -139,7 +142,7 @@ func (l *gatedListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Conn{Conn: conn, gate: l.gate, address: sourceOf(conn.RemoteAddr()), timeout: l.timeout(), done: make(chan struct{})}
+	c := &Conn{Conn: conn, gate: l.gate, remote: conn.RemoteAddr(), address: sourceOf(conn.RemoteAddr()), timeout: l.timeout(), done: make(chan struct{})}
 	if !l.gate.enter(c, l.closed) {
 		_ = conn.Close() // it was never served
 		return nil, net.ErrClosed

@@ -1,5 +1,6 @@
 // Package listen opens the node's ports for clients. A Listener can refuse clients for a while and
 // keep its port. A Gate limits the connections that have not logged in, on all ports together.
+// Proxied reads the addresses of clients behind a load balancer.
 package listen
 
 import (

@@ -134,30 +134,34 @@ func TestRead(t *testing.T) {
 			missing:  map[string]string{oneWebPath: "web_mqtt.ws_path"},
 			unneeded: []string{"mqtt.tcp_listen_options.backlog"},
 		},
+		"behind a balancer": {
+			files: map[string]string{
+				"rabbitmq.conf":   "proxy_protocol = true\nmqtt.proxy_protocol = true\nweb_mqtt.proxy_protocol = true\nmanagement.path_prefix = /mq",
+				"conf.d/off.conf": "mqtt.proxy_protocol = false",
+			},
+			want: map[string]string{"proxy-protocol": "amqp,web-mqtt", "http-path-prefix": "/mq"},
+		},
 		"what changes behavior, and what does not": {
 			files: map[string]string{"rabbitmq.conf": `
-				proxy_protocol = true
 				auth_backends.1 = internal
 				auth_backends.2 = ldap
 				default_users.a.password = b
 				stomp.listeners.tcp.1 = 61613
-				management.path_prefix = /mq
 				management.rates_mode = basic
 				tcp_listen_options.nodelay = true
 				foo.bar = baz`},
 			want:     map[string]string{},
 			unneeded: []string{"management.rates_mode", "tcp_listen_options.nodelay"},
 			missing: map[string]string{
-				noProxy: "proxy_protocol", noBackends: "auth_backends.2", noUsers: "default_users.a.password", noPrefix: "management.path_prefix",
+				noBackends: "auth_backends.2", noUsers: "default_users.a.password",
 				noSTOMP: "stomp.listeners.tcp.1", unknownKey: "foo.bar",
 			},
 		},
 		"arguments of the Erlang VM": {
 			env: map[string]string{"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": "+P 100 -rabbit log_levels [{connection,error},{default,error}] " +
 				`disk_free_limit 2147483648 consumer_timeout 3600000 -rabbitmq_management path_prefix "/mq" -kernel x 1 -setcookie topsecret`},
-			want:     map[string]string{"disk-free-limit": "2147483648", "consumer-timeout": "3600000ms", "cluster-secret": secretOf("topsecret")},
+			want:     map[string]string{"disk-free-limit": "2147483648", "consumer-timeout": "3600000ms", "cluster-secret": secretOf("topsecret"), "http-path-prefix": "/mq"},
 			unneeded: []string{"argument -kernel", "log_levels.connection", "log_levels.default"},
-			missing:  map[string]string{noPrefix: "management.path_prefix"},
 		},
 		"certificates by variables": {
 			env: map[string]string{

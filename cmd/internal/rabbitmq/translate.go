@@ -45,10 +45,8 @@ const (
 	noStreams    = "the stream protocol is not supported: nothing listens on port 5552; AMQP 0-9-1 clients can use streams"
 	noBackends   = "only the broker's own users can log in, not those of LDAP, HTTP or OAuth 2"
 	noDiscovery  = "nodes find each other only by classic_config or dns: this node does not join others"
-	noProxy      = "the PROXY protocol is not supported: clients behind a proxy that sends it cannot connect"
 	noUsers      = "only default_user is created: import the others with load_definitions, or use rabbitmqctl add_user"
 	noNewVHosts  = "new vhosts get no limits and policies: use rabbitmqctl set_vhost_limits and set_policy, or load_definitions"
-	noPrefix     = "the web UI and the HTTP API are at /, without a prefix"
 	noPassword   = "private keys with a password cannot be read: store tls-key without one"
 	noFederation = "federation is not supported: use shovels"
 	onlyFiles    = "definitions are imported from a file, not from a URL"
@@ -83,7 +81,7 @@ var rules = []rule{
 	{key: "auth_ldap.*", effect: noBackends},
 	{key: "auth_http.*", effect: noBackends},
 	{key: "auth_oauth2.*", effect: noBackends},
-	{key: "proxy_protocol", same: "false", effect: noProxy},
+	{key: "proxy_protocol", flag: "proxy-protocol", apply: proxyProtocol("amqp")},
 	{key: "tcp_listen_options.*"},
 	{key: "num_acceptors.*"},
 
@@ -97,7 +95,7 @@ var rules = []rule{
 	{key: "management.ssl.certfile", flag: "tls-cert", apply: sameCertificate("tls-cert")},
 	{key: "management.ssl.keyfile", flag: "tls-key", apply: sameCertificate("tls-key")},
 	{key: "management.ssl.cacertfile", flag: "tls-ca", apply: sameCertificate("tls-ca")},
-	{key: "management.path_prefix", effect: noPrefix},
+	{key: "management.path_prefix", flag: "http-path-prefix"},
 	{key: "management.oauth*", effect: noBackends},
 	{key: "prometheus.tcp.port", flag: "metrics-addr", apply: port("metrics-addr")},
 	{key: "prometheus.tcp.ip", flag: "metrics-addr", apply: host("metrics-addr", metricsPort)},
@@ -190,7 +188,7 @@ var rules = []rule{
 	{key: "mqtt.prefetch", flag: "mqtt-prefetch"},
 	{key: "mqtt.topic_alias_maximum", flag: "mqtt-topic-alias-max"},
 	{key: "mqtt.max_session_expiry_interval_seconds", flag: "mqtt-max-session-expiry", convert: mqttExpiry},
-	{key: "mqtt.proxy_protocol", same: "false", effect: noProxy},
+	{key: "mqtt.proxy_protocol", flag: "proxy-protocol", apply: proxyProtocol("mqtt")},
 	{key: "mqtt.*"},
 	{key: "web_mqtt.tcp.listener", flag: "web-mqtt-addr", apply: listener("web-mqtt-addr", webMQTTPort)},
 	{key: "web_mqtt.tcp.port", flag: "web-mqtt-addr", apply: port("web-mqtt-addr")},
@@ -202,7 +200,7 @@ var rules = []rule{
 	{key: "web_mqtt.ssl.keyfile", flag: "tls-key", apply: sameCertificate("tls-key")},
 	{key: "web_mqtt.ssl.cacertfile", flag: "tls-ca", apply: sameCertificate("tls-ca")},
 	{key: "web_mqtt.ws_path", same: "/ws", effect: oneWebPath},
-	{key: "web_mqtt.proxy_protocol", same: "false", effect: noProxy},
+	{key: "web_mqtt.proxy_protocol", flag: "proxy-protocol", apply: proxyProtocol("web-mqtt")},
 	{key: "web_mqtt.*"},
 	{key: "stomp.*", effect: noSTOMP},
 	{key: "web_stomp.*", effect: noSTOMP},
@@ -374,6 +372,21 @@ func loopbackUsers(t *translation, name string, e entry) error {
 	}
 	t.settings["loopback-users"] = Value{strings.Join(users, ","), e.origin + ": " + e.key}
 	return nil
+}
+
+// proxyProtocol adds a port to those that accept a PROXY header, or removes it.
+func proxyProtocol(port string) func(*translation, string, entry) error {
+	return func(t *translation, _ string, e entry) error {
+		ports := strings.Split(t.settings["proxy-protocol"].Text, ",")
+		ports = slices.DeleteFunc(ports, func(p string) bool { return p == "" || p == port })
+		if e.value == "true" {
+			ports = append(ports, port)
+		} else if e.value != "false" {
+			return errors.New("must be true or false")
+		}
+		t.settings["proxy-protocol"] = Value{strings.Join(ports, ","), e.origin + ": " + e.key}
+		return nil
+	}
 }
 
 func logFormat(t *translation, _ string, e entry) error {

@@ -33,7 +33,7 @@ func churnFamily(s *scrape) {
 	s.counter("channels_opened_total", "Channels opened", n["channel_created"])
 	s.counter("channels_closed_total", "Channels closed", n["channel_closed"])
 	s.put("warren_connections_pending", "Connections that have not logged in, and HTTP connections", prometheus.GaugeValue, float64(n["pending"]), nil)
-	for _, why := range []string{"evicted", "timeout", "too_large"} {
+	for _, why := range []string{"evicted", "timeout", "too_large", "bad_proxy_header", "untrusted_proxy"} {
 		s.put("warren_connections_pending_closed_total", "Pending connections that a limit closed",
 			prometheus.CounterValue, float64(n["pending_"+why]), []string{"reason", why})
 	}

@@ -166,6 +166,12 @@ func (v *Values) check() error {
 	if v.ClusterSecretCreate && v.ClusterSecretFile == "" {
 		return errors.New("cluster-secret-create needs cluster-secret-file")
 	}
+	if len(v.ProxyProtocol) > 0 && len(v.ProxyTrusted) == 0 {
+		return errors.New("proxy-protocol needs the addresses of your load balancers: set --proxy-trusted or WARREN_PROXY_TRUSTED, for example to 10.0.1.0/24")
+	}
+	if len(v.ProxyProtocol) == 0 && len(v.ProxyTrusted) > 0 {
+		return errors.New("proxy-trusted has no effect without proxy-protocol: name the ports that get a PROXY header")
+	}
 	return v.checkTLS()
 }
 

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -224,6 +227,50 @@ func checkAddress(s string, dial bool) error {
 
 func list(at func(*Values) *[]string) setter {
 	return field(at, func(s string) ([]string, error) { return splitList(s), nil })
+}
+
+// someOf reads a list of known names.
+func someOf(at func(*Values) *[]string, names ...string) setter {
+	return field(at, func(s string) ([]string, error) {
+		all := splitList(s)
+		for _, name := range all {
+			if !slices.Contains(names, name) {
+				return nil, fmt.Errorf("%q is not one of %s", name, strings.Join(names, ", "))
+			}
+		}
+		return all, nil
+	})
+}
+
+// parseNetworks reads a list of networks and single addresses.
+func parseNetworks(s string) ([]netip.Prefix, error) {
+	all := []netip.Prefix{}
+	for _, text := range splitList(s) {
+		network, _ := netip.ParsePrefix(text) // not valid after an error
+		if addr, err := netip.ParseAddr(text); err == nil {
+			network = netip.PrefixFrom(addr, addr.BitLen())
+		}
+		if !network.IsValid() || network.Addr().Is4In6() { // the latter would match no peer
+			return nil, fmt.Errorf("%q must be an IP address or a network, like 10.0.0.5 or 10.0.1.0/24", text)
+		}
+		all = append(all, network)
+	}
+	return all, nil
+}
+
+var plainPath = regexp.MustCompile(`^(/[\w~-][\w.~-]*)*$`)
+
+// parsePathPrefix adds the first slash if it is missing, and removes the last one.
+func parsePathPrefix(s string) (string, error) {
+	s = strings.TrimPrefix(s, "/")
+	prefix := strings.TrimSuffix("/"+s, "/")
+	if !plainPath.MatchString(prefix) {
+		return "", errors.New("must be a path like /mq, of letters, digits and - . _ ~")
+	}
+	if first, _, _ := strings.Cut(s, "/"); slices.Contains([]string{"api", "ui", "health", "metrics", "ws"}, first) {
+		return "", fmt.Errorf("must not begin with /%s, which the node serves itself", first)
+	}
+	return prefix, nil
 }
 
 // addresses reads a list of cluster addresses. One without a port gets the default port.

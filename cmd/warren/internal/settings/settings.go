@@ -7,6 +7,7 @@ package settings
 
 import (
 	"log/slog"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -29,6 +30,10 @@ type Values struct {
 	MetricsAddr      string
 	MQTTAddr         string
 	WebMQTTAddr      string
+
+	ProxyProtocol  []string
+	ProxyTrusted   []netip.Prefix
+	HTTPPathPrefix string // empty, or with a slash at its start and none at its end
 
 	AMQPSAddr            string
 	MQTTSAddr            string

@@ -2,6 +2,7 @@ package settings
 
 import (
 	"log/slog"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -47,6 +48,7 @@ func TestDefaultsAreAWorkingSingleNode(t *testing.T) {
 		TLSVerify: VerifyNone, TLSMinVersion: "1.2", SSLCertLoginFrom: "distinguished_name", SSLCertLoginSANType: "dns",
 		ClusterName: "warren", Join: []string{}, ClusterSecret: []string{},
 		DefaultUser: "guest", DefaultPass: "guest", LoopbackUsers: []string{"guest"},
+		ProxyProtocol: []string{}, ProxyTrusted: []netip.Prefix{},
 		DefaultVHost:   "/",
 		MaxMessageSize: 16 << 20, FrameMax: 131072, ChannelMax: 2047,
 		Heartbeat: 60 * time.Second, HandshakeTimeout: 10 * time.Second,
@@ -131,6 +133,7 @@ func TestEverySettingByFlagVariableAndFile(t *testing.T) {
 		"mqtt-addr": ":7", "mqtts-addr": ":8", "mqtt-vhost": "m", "mqtt-exchange": "x", "mqtt-prefetch": "7",
 		"mqtt-max-session-expiry": "1h", "mqtt-topic-alias-max": "9", "mqtt-allow-anonymous": "false", "web-mqtt-addr": ":9", "web-mqtts-addr": ":10",
 		"memory-high-watermark": "2GB", "disk-free-limit": "1GB", "disk-stall-timeout": "30s",
+		"proxy-protocol": "amqp, http", "proxy-trusted": "10.0.0.5, fd00::/8", "http-path-prefix": "/mq",
 		"shutdown-timeout": "3s", "log-level": "debug", "log-format": "json",
 	}
 	for _, s := range Table() {
@@ -142,12 +145,17 @@ func TestEverySettingByFlagVariableAndFile(t *testing.T) {
 			// Some settings need others.
 			args := map[string][]string{
 				"expect": {"--join", "a:1"}, "cluster-secret-create": {"--cluster-secret-file", "s"},
+				"proxy-protocol": {"--proxy-trusted", "::1"}, "proxy-trusted": {"--proxy-protocol", "mqtt"},
 				"amqps-addr": {"--tls-cert", "c", "--tls-key", "k"}, "https-addr": {"--tls-cert", "c", "--tls-key", "k"},
 				"mqtts-addr": {"--tls-cert", "c", "--tls-key", "k"}, "web-mqtts-addr": {"--tls-cert", "c", "--tls-key", "k"},
 				"cluster-tls": {"--tls-cert", "c", "--tls-key", "k", "--tls-ca", "a"},
 				"tls-verify":  {"--tls-ca", "a"}, "tls-fail-if-no-peer-cert": {"--tls-ca", "a", "--tls-verify", "verify_peer"},
 			}[s.Flag]
-			base, err := load(t, "", nil, args...)
+			var both map[string]string // each of these two needs the other, so the base has both
+			if strings.HasPrefix(s.Flag, "proxy-") {
+				both = map[string]string{"WARREN_PROXY_PROTOCOL": "mqtt", "WARREN_PROXY_TRUSTED": "::1"}
+			}
+			base, err := load(t, "", both, args...)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -237,6 +245,13 @@ func TestErrorsNameTheirOrigin(t *testing.T) {
 		{"nodes are told from clients by nothing", "",
 			nil, []string{"--cluster-tls", "true", "--tls-cert", "c", "--tls-key", "k", "--tls-ca", "a", "--tls-verify", "verify_peer"},
 			[]string{"cluster-tls", "verify_peer", "needs cluster-secret"}},
+		{"PROXY from anywhere", "proxy_protocol = amqp\n", nil, nil, []string{"WARREN_PROXY_TRUSTED"}},
+		{"PROXY on no port", "proxy_trusted = ::1\n", nil, nil, []string{"without proxy-protocol"}},
+		{"PROXY on an unknown port", "proxy_protocol = true\n", nil, nil, []string{`"true"`, "amqp, mqtt"}},
+		{"balancer by name", "proxy_trusted = haproxy\n", nil, nil, []string{`"haproxy"`, "IP address"}},
+		{"prefix with a pattern", "http_path_prefix = /{x}\n", nil, nil, []string{"like /mq"}},
+		{"prefix with dots", "http_path_prefix = /a/../b\n", nil, nil, []string{"like /mq"}},
+		{"prefix hides the API", "http_path_prefix = /api/queues\n", nil, nil, []string{"begin with /api"}},
 		{"unknown flag", "", nil, []string{"--nope"}, []string{"--nope"}},
 		{"file is missing", "", map[string]string{"WARREN_CONFIG": "/does/not/exist"}, nil, []string{"/does/not/exist"}},
 		{"secret", "", map[string]string{"RABBITMQ_DEFAULT_PASS": ""}, nil, []string{"RABBITMQ_DEFAULT_PASS: must not be empty"}},
@@ -286,8 +301,8 @@ func TestWatermark(t *testing.T) {
 }
 
 func TestUnknownVariables(t *testing.T) {
-	got := UnknownVariables([]string{"WARREN_JION=a", "WARREN_JOIN=b", "WARREN_CONFIG=c", "PATH=d", "WARREN_A=e"})
-	if want := []string{"WARREN_A", "WARREN_JION (did you mean WARREN_JOIN?)"}; !reflect.DeepEqual(got, want) {
+	got := UnknownVariables([]string{"WARREN_JION=a", "WARREN_JOIN=b", "WARREN_CONFIG=c", "PATH=d", "WARREN_PORT=e"})
+	if want := []string{"WARREN_JION (did you mean WARREN_JOIN?)", "WARREN_PORT"}; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

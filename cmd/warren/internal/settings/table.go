@@ -1,8 +1,11 @@
 package settings
 
+import "net/netip"
+
 const (
 	groupNode    = "Node"
 	groupListen  = "Addresses"
+	groupProxy   = "Load balancers"
 	groupTLS     = "TLS"
 	groupCluster = "Cluster"
 	groupUsers   = "Users"
@@ -60,6 +63,21 @@ var table = []*Setting{
 		Flag: "cluster-advertise", Arg: "HOST:PORT", Default: "", Group: groupListen,
 		Meaning: "address at which other nodes reach this one; defaults to cluster-addr with the machine's first private address",
 		set:     optionalAddress(func(v *Values) *string { return &v.ClusterAdvertise }),
+	},
+	{
+		Flag: "proxy-protocol", Arg: "NAME,...", Default: "", Group: groupProxy,
+		Meaning: "ports that accept a PROXY header, each with its TLS port: amqp, mqtt, web-mqtt, http; needs proxy-trusted",
+		set:     someOf(func(v *Values) *[]string { return &v.ProxyProtocol }, "amqp", "mqtt", "web-mqtt", "http"),
+	},
+	{
+		Flag: "proxy-trusted", Arg: "NETWORK,...", Default: "", Group: groupProxy,
+		Meaning: "IP addresses or networks of the load balancers that may send a PROXY header, like 10.0.0.5,10.0.1.0/24",
+		set:     field(func(v *Values) *[]netip.Prefix { return &v.ProxyTrusted }, parseNetworks),
+	},
+	{
+		Flag: "http-path-prefix", Arg: "PATH", Default: "", Group: groupProxy,
+		Meaning: "path below which the HTTP API and the UI are served too, like /mq; empty: none",
+		set:     field(func(v *Values) *string { return &v.HTTPPathPrefix }, parsePathPrefix),
 	},
 	{
 		Flag: "amqps-addr", Arg: "[HOST]:PORT", Default: "", Group: groupTLS,
