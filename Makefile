@@ -135,7 +135,8 @@ setup:
 
 .PHONY: image
 image: ## the image warren:rabbitmq, to put in place of rabbitmq:4-management in compose files
-	docker build --target rabbitmq --build-arg 'BASE=$(BASE)' --build-arg GO_IMAGE -t warren:rabbitmq .
+	docker build --target rabbitmq --build-arg 'BASE=$(BASE)' \
+		--build-arg GO_IMAGE --build-arg GOPROXY -t warren:rabbitmq .
 
 .PHONY: clean
 clean: ## remove bin, dist and the data of "make dev"

@@ -10,9 +10,7 @@ x-node: &node
   build:
     context: .
     target: warren
-    args:
-      GO_IMAGE: ${GO_IMAGE:-golang:1.26}
-      GOPROXY: ${GOPROXY:-}
+    args: [GO_IMAGE, GOPROXY] # from the environment, if set
   environment:
     WARREN_JOIN: node0:7900,node1:7900,node2:7900
     WARREN_EXPECT: "3"

@@ -116,9 +116,10 @@ func wantMQTT(t *testing.T, addr string) {
 func composeUp(t *testing.T) (*composed, *cluster) {
 	t.Helper()
 	needEngine(t)
+	image, proxy := goImage(t)
 	project := &composed{
 		command: append(composeCommand(t), "-f", filepath.Join(harness.ModuleRoot(), "compose.yaml"), "-p", fmt.Sprintf("warrentest%d", os.Getpid())),
-		env:     append(os.Environ(), "GO_IMAGE="+goImage(t)),
+		env:     append(os.Environ(), image, proxy),
 	}
 	c := &cluster{}
 	for i := range 3 {

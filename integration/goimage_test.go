@@ -15,21 +15,23 @@ import (
 // standIn replaces the image golang, so that tests build the Dockerfile without a registry. Its
 // name is also its label, which the build stages inherit.
 var standIn struct {
-	once sync.Once
-	name string
-	err  error
+	once  sync.Once
+	name  string
+	proxy string
+	err   error
 }
 
-// goImage returns the name of an image with Debian and this machine's Go.
-func goImage(t *testing.T) string {
+// goImage makes an image with Debian and this machine's Go, and returns the build arguments that
+// select it and its modules.
+func goImage(t *testing.T) (image, proxy string) {
 	t.Helper()
 	debianImage(t)
 	standIn.once.Do(func() {
 		standIn.name = fmt.Sprintf("warren-go-test%d", os.Getpid())
-		standIn.err = makeGoImage(standIn.name)
+		standIn.proxy, standIn.err = makeGoImage(standIn.name)
 	})
 	must(t, standIn.err)
-	return standIn.name
+	return "GO_IMAGE=" + standIn.name, "GOPROXY=" + standIn.proxy
 }
 
 // removeGoImage removes the stand-in and the build stages on top of it.
@@ -45,17 +47,17 @@ func removeGoImage() {
 // makeGoImage copies the toolchain, the modules and the build cache's entries for the programs, at
 // the paths that they have here. The cache saves a minute and hides no missing source: Go finds an
 // entry by the hash of the package's files. Modules come as from a proxy, so go.sum is checked.
-func makeGoImage(name string) error {
+func makeGoImage(name string) (proxy string, err error) {
 	env, err := outputOf("", "go", "env", "GOROOT", "GOTOOLDIR", "GOCACHE", "GOMODCACHE")
 	if err != nil {
-		return err
+		return "", err
 	}
 	root, tools, cache, modules := env[0], env[1], env[2], env[3]
 	patterns, err := outputOf("", "go", "list", "-buildvcs=false", "-trimpath", "-deps", "-export", "-f",
 		`{{.Export}}{{"\n"}}{{if .Standard}}{{.Dir}}/*{{else if not .Module.Main}}{{.Module.GoMod}}{{end}}`,
 		"./cmd/warren", "./cmd/warrenctl")
 	if err != nil {
-		return err
+		return "", err
 	}
 	patterns = append(patterns, root+"/bin/go", root+"/go.env", root+"/VERSION", root+"/pkg/include/*",
 		tools+"/asm", tools+"/compile", tools+"/link")
@@ -86,9 +88,8 @@ func makeGoImage(name string) error {
 		trap 'docker rm "$0"' EXIT
 		tar -c --dereference --no-recursion --exclude '*_test.go' -T - | docker cp - "$0":/
 		docker commit "$0" "$0"`,
-		name, "-e", "PATH="+root+"/bin:/usr/bin", "-e", "GOCACHE="+cache, "-e", "GOMODCACHE=/modules",
-		"-e", "GOPROXY=file://"+modules+"/cache/download")
-	return err
+		name, "-e", "PATH="+root+"/bin:/usr/bin", "-e", "GOCACHE="+cache, "-e", "GOMODCACHE=/modules")
+	return "file://" + modules + "/cache/download", err
 }
 
 // outputOf runs a program in the repository's root, without cgo, and returns its lines of output.

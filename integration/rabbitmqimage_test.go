@@ -64,8 +64,9 @@ func debianImage(t *testing.T) {
 func rabbitMQImage(t *testing.T) string {
 	t.Helper()
 	image := fmt.Sprintf("warren:rabbitmq-test%d", os.Getpid())
+	golang, proxy := goImage(t)
 	_, err := outputOf("", "docker", "build", "--target", "rabbitmq", "-t", image,
-		"--build-arg", "GO_IMAGE="+goImage(t), "--build-arg", "BASE=warren-debian", ".")
+		"--build-arg", golang, "--build-arg", proxy, "--build-arg", "BASE=warren-debian", ".")
 	must(t, err)
 	t.Cleanup(func() { _ = exec.Command("docker", "rmi", image).Run() })
 	return image
