@@ -13,7 +13,8 @@ ARG GOPROXY
 ARG VERSION
 WORKDIR /src
 COPY . .
-RUN commit=$(cd .git 2>/dev/null && cut -c 1-7 "$(sed 's/^ref: //; t; s/.*/HEAD/' HEAD)"); \
+# The commit stays empty unless .git/HEAD or a loose ref has it.
+RUN commit=$(exec 2>/dev/null; cd .git && cut -c 1-7 "$(sed 's/^ref: //; t; s/.*/HEAD/' HEAD)"); \
     CGO_ENABLED=0 go build -buildvcs=false -trimpath -o /out/ \
       -ldflags "-s -w -X main.version=$VERSION -X warren/cmd/internal/release.commit=$commit" \
       ./cmd/warren ./cmd/warrenctl

@@ -10,7 +10,9 @@ x-node: &node
   build:
     context: .
     target: warren
-    args: [GO_IMAGE, GOPROXY] # from the environment, if set
+    args:
+      - GO_IMAGE=${GO_IMAGE:-golang:1.26}
+      - GOPROXY
   environment:
     WARREN_JOIN: node0:7900,node1:7900,node2:7900
     WARREN_EXPECT: "3"

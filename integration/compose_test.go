@@ -95,6 +95,29 @@ func TestCompose(t *testing.T) {
 	project.waitHealthy(t, "node0", "node1", "node2")
 }
 
+// TestComposeDefaults checks that compose.yaml needs no variable, and has the documented ports.
+func TestComposeDefaults(t *testing.T) {
+	t.Parallel()
+	project := &composed{command: append(composeCommand(t), "-f", filepath.Join(harness.ModuleRoot(), "compose.yaml"))}
+	config := project.must(t, "config")
+	if !strings.Contains(config, "GO_IMAGE: golang:") { // docker-compose 1.29 passes unset arguments as empty
+		t.Errorf("no Go image in\n%s", config)
+	}
+	var published []string
+	for _, m := range regexp.MustCompile(`(?:127\.0\.0\.1:|published: "?)(\d+)`).FindAllStringSubmatch(config, -1) {
+		published = append(published, m[1])
+	}
+	doc, err := os.ReadFile(filepath.Join(harness.ModuleRoot(), "docs", "install.md"))
+	must(t, err)
+	var documented []string
+	for _, m := range regexp.MustCompile(`\| (\d+) \| (\d+) \| http://localhost:(\d+) \|`).FindAllStringSubmatch(string(doc), -1) {
+		documented = append(documented, m[1:]...)
+	}
+	if len(published) != 9 || !slices.Equal(published, documented) {
+		t.Errorf("compose.yaml publishes %v, install.md names %v", published, documented)
+	}
+}
+
 // wantMQTT checks that an MQTT 3.1.1 client without a name can connect.
 func wantMQTT(t *testing.T, addr string) {
 	t.Helper()
