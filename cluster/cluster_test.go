@@ -149,6 +149,7 @@ func patientCluster(t *testing.T) []*ct.Node {
 // TestPatientBatches checks that a batch that may wait for company goes without it too, and before
 // what comes after it.
 func TestPatientBatches(t *testing.T) {
+	t.Parallel()
 	nodes := patientCluster(t)
 	next := uint64(0)
 	for _, n := range nodes {
@@ -306,6 +307,7 @@ func TestDownIsToldOnTheLeader(t *testing.T) {
 }
 
 func TestReturnWithAnotherAddress(t *testing.T) {
+	t.Parallel()
 	nodes := ct.LoopbackCluster(t, 3)
 	leader := ct.WaitLeader(t, nodes...)
 	rest := ct.Followers(nodes, leader)
@@ -332,6 +334,7 @@ func TestReturnWithAnotherAddress(t *testing.T) {
 }
 
 func TestRemovedNodeKnows(t *testing.T) {
+	t.Parallel()
 	nodes := ct.LoopbackCluster(t, 3)
 	leader := ct.WaitLeader(t, nodes...)
 	settled(t, nodes)
@@ -350,6 +353,7 @@ func TestRemovedNodeKnows(t *testing.T) {
 // TestRemovedNodeIsLeftAlone removes a node whose address belongs to a new node. The others stop to
 // call it, and a later leader does not log again that it is down.
 func TestRemovedNodeIsLeftAlone(t *testing.T) {
+	t.Parallel()
 	var inside, outside logs
 	net, nodes := memCluster(t, 3, func(c *cluster.Config) {
 		c.Logger = inside.logger()
@@ -413,6 +417,7 @@ func TestJoinAddressOfAnotherCluster(t *testing.T) {
 }
 
 func TestLaggingFollowerGetsASnapshot(t *testing.T) {
+	t.Parallel()
 	const n, trailing = 3, 1 << 20
 	net, nodes := ct.NewNetwork(), make([]*ct.Node, n)
 	for i := range nodes {
@@ -489,6 +494,7 @@ func (s *watchedSnapshot) Close() error {
 // The leader waits for its return: it neither tries again and again, at ever longer intervals, nor
 // holds the snapshot open.
 func TestSnapshotForANodeThatIsAway(t *testing.T) {
+	t.Parallel()
 	net := ct.NewNetwork()
 	cfg := memConfig(net, 0, 1)
 	cfg.DataDir = t.TempDir()
@@ -679,6 +685,7 @@ func TestLargeBatches(t *testing.T) {
 }
 
 func TestNoQuorumNoCommit(t *testing.T) {
+	t.Parallel()
 	nodes := ct.LoopbackCluster(t, 3)
 	leader := ct.WaitLeader(t, nodes...)
 	rest := ct.Followers(nodes, leader)

@@ -12,6 +12,7 @@ import (
 // TestReplacedByCopy: a node is cut off, and another process takes its place on a copy of its data
 // directory. When it is back, it ends with an error that says so, and the copy stays.
 func TestReplacedByCopy(t *testing.T) {
+	t.Parallel()
 	net := ct.NewNetwork()
 	var nodes []*ct.Node
 	failed := make(chan error, 1)
@@ -46,6 +47,7 @@ func TestReplacedByCopy(t *testing.T) {
 // A stopped node is moved to another host, and goes on there. Later the old host starts the old
 // data directory: that process ends, because it lacks entries that the node has confirmed.
 func TestStaleDirectory(t *testing.T) {
+	t.Parallel()
 	net := ct.NewNetwork()
 	var nodes []*ct.Node
 	for i := range 3 {

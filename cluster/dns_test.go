@@ -72,6 +72,7 @@ func (n *names) answer(w dns.ResponseWriter, q *dns.Msg) {
 // pod comes back with another address, then all of them at once: they find each other by names
 // alone.
 func TestStatefulSet(t *testing.T) {
+	t.Parallel()
 	dns := serveNames(t)
 	_, port, err := net.SplitHostPort(ct.FreeAddr(t))
 	if err != nil {

@@ -56,6 +56,7 @@ func TestDrainedNodeDoesNotLead(t *testing.T) {
 // A drained node leads if no other node can, and hands over when another one can. It may later lead
 // willingly again.
 func TestDrainedNodeLeadsIfNoOtherCan(t *testing.T) {
+	t.Parallel()
 	nodes := ct.LoopbackCluster(t, 3)
 	leader := ct.WaitLeader(t, nodes...)
 	rest := ct.Followers(nodes, leader)

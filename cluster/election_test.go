@@ -120,6 +120,7 @@ func TestLostMajorityIsReported(t *testing.T) {
 // TestRestartedFollowerTrustsTheLeader: an append may reach a follower before the leader's link
 // does. The follower must not take the link's process for a successor of the leader's.
 func TestRestartedFollowerTrustsTheLeader(t *testing.T) {
+	t.Parallel()
 	inVirtualTime(t, func(t *testing.T) {
 		net, nodes, leader := silenceCluster(t)
 		net.Delay(ct.RandomDelay(20 * time.Millisecond))
@@ -138,6 +139,7 @@ func TestRestartedFollowerTrustsTheLeader(t *testing.T) {
 
 // TestSilentToOne: a node that does not hear the leader does not disturb it while another one does.
 func TestSilentToOne(t *testing.T) {
+	t.Parallel()
 	net, nodes, leader := silenceCluster(t)
 	others := ct.Followers(nodes, leader)
 	term := leader.Leader().Term
@@ -160,6 +162,7 @@ func TestSilentToOne(t *testing.T) {
 // reaches it. The leader stays. Both say what is wrong, and the follower, which cannot serve, is
 // told to be down.
 func TestRefusedFollower(t *testing.T) {
+	t.Parallel()
 	net, nodes := ct.NewNetwork(), make([]*ct.Node, 3)
 	for i := range nodes {
 		nodes[i] = ct.Open(t, memConfig(net, i, 3))
@@ -214,6 +217,7 @@ func TestRemovedNodeIsLost(t *testing.T) {
 // TestUnreachableLeader blocks all connections to the leader, which still reaches its followers. They
 // cannot send it batches, so they elect another one.
 func TestUnreachableLeader(t *testing.T) {
+	t.Parallel()
 	net, nodes := ct.NewNetwork(), make([]*ct.Node, 3)
 	for i := range nodes {
 		nodes[i] = ct.Open(t, memConfig(net, i, 3))

@@ -81,6 +81,7 @@ func wantOneCluster(t *testing.T, nodes []*ct.Node) {
 
 // TestFormation starts nodes in any order, at any moment, on a slow network.
 func TestFormation(t *testing.T) {
+	t.Parallel()
 	for round := range rounds(t, 6) {
 		t.Run(strconv.Itoa(round), func(t *testing.T) {
 			n := []int{3, 3, 5, 2}[round%4]
@@ -104,6 +105,7 @@ func TestFormation(t *testing.T) {
 // TestFormationWithCrashes kills and restarts nodes, and cuts the network, while
 // they form a cluster.
 func TestFormationWithCrashes(t *testing.T) {
+	t.Parallel()
 	const n = 3
 	for round := range rounds(t, 6) {
 		t.Run(strconv.Itoa(round), func(t *testing.T) {
@@ -187,6 +189,7 @@ func TestTwoCoordinators(t *testing.T) {
 // TestOnePromise: two coordinators want the same third node at the same time, again
 // and again. One of them gets it, and the other founds nothing.
 func TestOnePromise(t *testing.T) {
+	t.Parallel()
 	for round := range rounds(t, 10) {
 		t.Run(strconv.Itoa(round), func(t *testing.T) {
 			net := ct.NewNetwork()
@@ -232,6 +235,7 @@ func TestOnePromise(t *testing.T) {
 // TestPartitionedLeader: the majority goes on, the minority commits nothing, and
 // after the partition all agree.
 func TestPartitionedLeader(t *testing.T) {
+	t.Parallel()
 	const n = 3
 	net := ct.NewNetwork()
 	var nodes []*ct.Node

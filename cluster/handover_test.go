@@ -78,6 +78,7 @@ func TestTransferToALaggingNode(t *testing.T) {
 // TestSuccessorVanishes: the successor is cut off at some moment of a transfer. Commits continue
 // soon, under whichever leader.
 func TestSuccessorVanishes(t *testing.T) {
+	t.Parallel()
 	for after := 5 * time.Millisecond; after < 100*time.Millisecond; after += 10 * time.Millisecond {
 		inVirtualTime(t, func(t *testing.T) {
 			net, nodes, _ := slowCluster(t)
@@ -120,6 +121,7 @@ func TestBusyFollowersKeepTheirLeader(t *testing.T) {
 // TestTransferBehindABatch: a batch is on its way to the leader's log when a transfer begins.
 // Whenever it arrives there, the successor wins the next election.
 func TestTransferBehindABatch(t *testing.T) {
+	t.Parallel()
 	for delay := 5 * time.Millisecond; delay < 120*time.Millisecond; delay += 10 * time.Millisecond {
 		inVirtualTime(t, func(t *testing.T) {
 			net, nodes := memCluster(t, 3, func(cfg *cluster.Config) {

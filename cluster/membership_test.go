@@ -203,6 +203,7 @@ func TestConcurrentRemovals(t *testing.T) {
 
 // TestChangeAfterSnapshot lets a node lead that has the latest configuration from a snapshot only.
 func TestChangeAfterSnapshot(t *testing.T) {
+	t.Parallel()
 	inVirtualTime(t, func(t *testing.T) {
 		_, nodes := namedCluster(t, 4, func(cfg *cluster.Config) { cfg.TrailingBytes, cfg.SegmentBytes = 1, 4096 })
 		leader, late := nodes[0], nodes[1]
@@ -234,6 +235,7 @@ func TestChangeAfterSnapshot(t *testing.T) {
 // TestReplaceAllNodes wipes one node after the other, as soon as the previous one votes. Five nodes
 // are at MaxVoters.
 func TestReplaceAllNodes(t *testing.T) {
+	t.Parallel()
 	for _, size := range []int{3, 5} {
 		inVirtualTime(t, func(t *testing.T) {
 			net, nodes := namedCluster(t, size, func(cfg *cluster.Config) {
@@ -281,6 +283,7 @@ func TestReplaceSilentNode(t *testing.T) {
 // TestReplaceUnmetNode: two of five nodes lose their disks. The first replacement leads when the second
 // one joins, and has never met the node that this one replaces.
 func TestReplaceUnmetNode(t *testing.T) {
+	t.Parallel()
 	inVirtualTime(t, func(t *testing.T) {
 		net, nodes := namedCluster(t, 5, nil)
 		nodes[3].Kill()
@@ -295,6 +298,7 @@ func TestReplaceUnmetNode(t *testing.T) {
 }
 
 func TestNamesakeIsNotReplaced(t *testing.T) {
+	t.Parallel()
 	grace := ct.FastTiming().NodeGrace
 	t.Run("cut off briefly", func(t *testing.T) {
 		inVirtualTime(t, func(t *testing.T) {

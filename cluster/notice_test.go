@@ -45,6 +45,7 @@ func TestFollowersLearnOfCommitsEarly(t *testing.T) {
 // TestTwoOfFiveAreNoMajority has an entry on the leader of five and one follower only. The follower
 // must not apply it, because the others may elect a leader without it.
 func TestTwoOfFiveAreNoMajority(t *testing.T) {
+	t.Parallel()
 	net, nodes := memCluster(t, 5, nil)
 	leader := ct.WaitLeader(t, nodes...)
 	near, far := ct.Followers(nodes, leader)[0], ct.Followers(nodes, leader)[1:]
@@ -75,6 +76,7 @@ func TestTwoOfFiveAreNoMajority(t *testing.T) {
 // TestWhoHasNoVoteMakesNoMajority: of three voters only the leader has an entry, and so has a
 // node without a vote. That node must not apply it: the other two choose a leader without it.
 func TestWhoHasNoVoteMakesNoMajority(t *testing.T) {
+	t.Parallel()
 	net, nodes := memCluster(t, 3, func(c *cluster.Config) { c.MaxVoters = 3 })
 	leader := ct.WaitLeader(t, nodes...)
 	var others []string

@@ -48,6 +48,7 @@ func TestFollowerCatchesUpInFewRequests(t *testing.T) {
 // TestReferences: a follower's batch crosses the network twice, not three times. If the follower
 // cannot resolve the reference, it gets the whole entry.
 func TestReferences(t *testing.T) {
+	t.Parallel()
 	const batches, size = 10, 256 << 10
 	for name, c := range map[string]struct {
 		stampAt  int

@@ -96,6 +96,7 @@ func TestStrangersStayOut(t *testing.T) {
 // TestChangeOfTheSecret takes a cluster from one secret to another, node by node, while
 // it works.
 func TestChangeOfTheSecret(t *testing.T) {
+	t.Parallel()
 	_, nodes := memCluster(t, 3, func(c *cluster.Config) { c.Secrets = []string{oldSecret} })
 	number := uint64(2)
 	for _, s := range [][]string{{oldSecret, newSecret}, {newSecret, oldSecret}, {newSecret}} {

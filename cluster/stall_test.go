@@ -12,6 +12,7 @@ import (
 // does not even answer. The wait for that answer must not count as time in which the leader itself
 // was frozen.
 func TestStalledDiskFailsWhoeverAnswers(t *testing.T) {
+	t.Parallel()
 	d := newDisks()
 	failed := make(chan string, 3)
 	net, nodes := memCluster(t, 3, func(c *cluster.Config) {
