@@ -62,10 +62,11 @@ test-extended: build setup chart ## only what test-all adds: integration/extende
 	@echo go test ./integration/..., the extended tests
 	@$(INTEGRATION) -run $(EXTENDED) ./integration/...
 
+# Several packages mostly wait, so four run at once even on two cores.
 .PHONY: unit
 unit: ## only the tests of the packages
 	@echo go test ./..., without integration
-	@$(GOTEST) -timeout 15m $(UNIT)
+	@$(GOTEST) -timeout 15m -p 4 $(UNIT)
 
 # A module of its own keeps Helm's dependencies out of go.mod.
 .PHONY: chart

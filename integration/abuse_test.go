@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -48,6 +49,9 @@ var abuses = []struct {
 // resetPeak resets the peak memory of a node, and returns its current memory.
 func resetPeak(t *testing.T, n *node) int64 {
 	t.Helper()
+	if runtime.GOOS != "linux" {
+		missing(t, "only Linux reports the peak memory of a process")
+	}
 	must(t, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", n.PID()), []byte("5"), 0))
 	now, _, err := n.Memory()
 	must(t, err)

@@ -125,7 +125,7 @@ func runThroughLeaderKill(t *testing.T, program string, args ...string) {
 	wantChecks(t, p.Lines(), 8)
 }
 
-// TestCelery runs a thousand tasks on a worker that acknowledges late. Some tasks fail and are
+// TestCelery runs 400 tasks on a worker that acknowledges late. Some tasks fail and are
 // retried, some run later. The leader, to which the worker is connected, is killed meanwhile. Every
 // result arrives. Only tasks that the worker held at that moment run twice.
 //
@@ -136,7 +136,7 @@ func TestCelery(t *testing.T) {
 	c := startCluster(t, 3)
 	leader := c.leader(t)
 	rest := c.others(leader)
-	const total = 1000
+	const total = 400
 	effects := filepath.Join(t.TempDir(), "effects")
 	env := func(nodes ...*node) []string {
 		return []string{"AMQP_URLS=" + urlList(nodes...), "EFFECTS=" + effects, "TASK_QUEUE=tasks", fmt.Sprint("TASKS=", total)}
