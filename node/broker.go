@@ -34,7 +34,7 @@ func (n *Node) managementConfig() management.Config {
 
 		MaxMessageSize: n.cfg.MaxMessageSize,
 		ConnectionMax:  n.cfg.ConnectionMax,
-		TargetSize:     n.cfg.Expect,
+		TargetSize:     func() int { return int(n.targetSize.Load()) },
 		Settings:       n.cfg.Settings,
 		Stop:           n.cfg.Stop,
 		Certificates:   n.certificates,
@@ -127,6 +127,8 @@ func (b broker) Cluster(context.Context) status.Cluster {
 		info.Waiting = cmp.Or(info.Waiting, "a leader")
 	case stalled:
 		info.Waiting = cmp.Or(info.Waiting, b.progress.waitsFor(), "its commands to be committed and applied")
+	case b.awaitsVote(members):
+		info.Waiting = cmp.Or(info.Waiting, "its vote, which the leader gives it once it has caught up")
 	default:
 		info.Waiting = cmp.Or(b.waitsFor(stats.AppliedIndex, stats.LastLogIndex), info.Waiting, b.progress.waitsFor())
 		info.Serving = info.Waiting == "" && !info.BeingDrained

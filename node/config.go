@@ -12,6 +12,7 @@ import (
 	"warren/node/certs"
 	"warren/node/datadir"
 	"warren/node/direct"
+	"warren/node/statefulset"
 )
 
 // Config says how a node runs. The zero value of a field means its default.
@@ -29,6 +30,8 @@ type Config struct {
 
 	Join   []string // cluster addresses of other nodes
 	Expect int      // how many nodes form a new cluster
+	// StatefulSet runs this node, and decides the size of the cluster instead of Expect. May be nil.
+	StatefulSet *statefulset.Set
 
 	ClusterSecrets []string // see cluster.Config.Secrets
 

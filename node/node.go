@@ -69,6 +69,8 @@ type Node struct {
 	tuned    atomic.Pointer[Tuning]
 	tally    session.Tally
 
+	targetSize atomic.Int64 // how many nodes the cluster should have; 0: unknown
+
 	mqttTallies map[mqtt.Version]*session.Tally // messages of MQTT clients
 	attempts    guard.AttemptLog
 	latencies   *observe.Latencies
@@ -152,6 +154,9 @@ func Open(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, fmt.Errorf("node id: %w", err)
 	}
+	if err := cfg.expectFromSet(); err != nil {
+		return nil, err
+	}
 	cfg.fitDisk()
 	n := newNode(cfg, id, node)
 	if err := n.open(); err != nil {
@@ -198,6 +203,7 @@ func newNode(cfg Config, id string, node uuid.UUID) *Node {
 		LoopbackUsers: cfg.LoopbackUsers,
 	})
 	n.version.Store(1)
+	n.targetSize.Store(int64(cfg.Expect))
 	return n
 }
 
@@ -270,6 +276,9 @@ func (n *Node) open() (err error) {
 	n.spawn(func() { n.watchUsage(ctx) })
 	n.spawn(func() { n.shovels.Run(ctx, n.cluster) })
 	n.spawn(func() { n.emitter.Run(ctx, n.replica.View, n.emitterLane) })
+	if n.cfg.StatefulSet != nil {
+		n.spawn(func() { n.followSet(ctx) })
+	}
 	// Clients last: they need an epoch.
 	n.spawn(func() { n.serveWhenOpened(ctx) })
 	n.log.Info("node opened, not ready for clients yet", "id", n.id, "version", n.cfg.Version,

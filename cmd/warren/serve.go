@@ -22,6 +22,7 @@ import (
 	"warren/cmd/warren/internal/settings"
 	"warren/node"
 	"warren/node/datadir"
+	"warren/node/statefulset"
 )
 
 func serveCommand() *cobra.Command {
@@ -65,6 +66,7 @@ type broker interface {
 	Wait() error
 	Alive() // blocks if a part hangs
 	Reload() (node.Reloaded, error)
+	PrepareStop()
 	Close(ctx context.Context) error
 }
 
@@ -138,7 +140,27 @@ func serve(v settings.Values, log *slog.Logger, signals <-chan os.Signal, open f
 		// The node has opened none of its files. In a container, 'warren reset' runs while the node does.
 		unlock()
 	}
-	return untilStopped(v, log, stops, reload, stop, o.broker)
+	err = untilStopped(v, log, stops, reload, stop, o.broker)
+	if cfg.StatefulSet != nil && node.Removed(err) {
+		unlock()
+		return resetIfWanted(cfg, log)
+	}
+	return err
+}
+
+// resetIfWanted deletes the data of a removed node if its StatefulSet needs the pod again, so that
+// the next start joins as a new node. The cluster has committed the removal, and so has all that
+// this node has confirmed.
+func resetIfWanted(cfg node.Config, log *slog.Logger) error {
+	if !cfg.StatefulSet.Wanted(context.Background()) {
+		log.Info("stopped; the cluster has removed this node, and its volume is no longer needed")
+		return nil
+	}
+	if err := reset(io.Discard, cfg.DataDir, true, true); err != nil {
+		return &exitError{exitFailure, fmt.Errorf("reset the removed node: %w", err)}
+	}
+	log.Warn("deleted the data of this removed node; it joins as a new node when Kubernetes restarts it")
+	return nil
 }
 
 // sortSignals separates SIGHUP, which reloads settings and certificates, from the signals that stop
@@ -196,6 +218,15 @@ func untilStopped(v settings.Values, log *slog.Logger, signals <-chan os.Signal,
 	}
 
 	tellSystemd(log, daemon.SdNotifyStopping)
+	if ready == nil && failure == nil {
+		prepared := make(chan struct{})
+		go func() { b.PrepareStop(); close(prepared) }()
+		select {
+		case <-prepared:
+		case s := <-signals:
+			return cutShort(log, s)
+		}
+	}
 	patience := v.ShutdownTimeout
 	var left <-chan time.Time
 	if ready != nil && failure == nil { // it has served no clients
@@ -285,6 +316,12 @@ func nodeConfig(v settings.Values, log *slog.Logger) (node.Config, error) {
 	if err != nil {
 		return node.Config{}, err
 	}
+	var set *statefulset.Set
+	if v.StatefulSet != "" {
+		if set, err = statefulset.Open(v.StatefulSet, v.NodeName, v.ServiceAccountDir); err != nil {
+			return node.Config{}, err
+		}
+	}
 	return node.Config{
 		DataDir:  dir,
 		NodeName: v.NodeName,
@@ -312,6 +349,7 @@ func nodeConfig(v settings.Values, log *slog.Logger) (node.Config, error) {
 		ClusterName: v.ClusterName,
 		Join:        v.Join,
 		Expect:      v.Expect,
+		StatefulSet: set,
 
 		ClusterSecrets: secrets,
 		ClusterTLS:     v.ClusterTLS,

@@ -42,6 +42,7 @@ func newStandIn() *standIn {
 func (s *standIn) Ready() <-chan struct{} { return s.ready }
 func (s *standIn) Wait() error            { return <-s.failure }
 func (s *standIn) Alive()                 {}
+func (s *standIn) PrepareStop()           {}
 
 func (s *standIn) Reload() (node.Reloaded, error) {
 	s.reloaded <- struct{}{}
@@ -224,6 +225,9 @@ func TestSettingsReachTheNode(t *testing.T) {
 		t.Errorf("version %q, logger %v", cfg.Version, cfg.Logger)
 	}
 	missing := slices.DeleteFunc(missingFields(cfg), func(field string) bool {
+		if field == "StatefulSet" {
+			return true // it needs a pod: see TestKubernetesPods
+		}
 		return field == "Settings" || field == "Stop" || field == "Reread" || field == "SetLogLevel" // what the command adds: the texts of all, and what changes them or stops
 	})
 	if len(missing) > 0 {

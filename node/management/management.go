@@ -40,9 +40,9 @@ type Config struct {
 	Listeners []status.Listener // the ports that this node listens on
 	Logger    *slog.Logger      // default: slog.Default()
 
-	MaxMessageSize int // largest published payload in bytes; 0: no limit
-	ConnectionMax  int // AMQP connections of this node; 0: no limit
-	TargetSize     int // how many nodes the cluster is to have; 0: not known
+	MaxMessageSize int        // largest published payload in bytes; 0: no limit
+	ConnectionMax  int        // AMQP connections of this node; 0: no limit
+	TargetSize     func() int // how many nodes the cluster is to have; 0: not known
 	// Settings are those in force, by name, without secrets.
 	Settings map[string]string
 	// Stop ends the process in order, some time after it has returned; nil: HTTP cannot stop it.

@@ -38,7 +38,7 @@ func TestMoreHealthChecks(t *testing.T) {
 func TestHealthChecksWithLimits(t *testing.T) {
 	a := newAPI(t)
 	a.fill()
-	a.handler = New(Config{Broker: a.broker, Access: a.access(), Node: "n1", ConnectionMax: 1, TargetSize: 3})
+	a.handler = New(Config{Broker: a.broker, Access: a.access(), Node: "n1", ConnectionMax: 1, TargetSize: func() int { return 3 }})
 	a.do("GET", "/api/health/checks/below-node-connection-limit", "", 503,
 		`{"status":"failed","reason":"node connection limit is reached","limit":1,"connections":1}`)
 	a.do("GET", "/api/health/checks/reached-target-cluster-size", "", 503,

@@ -177,14 +177,17 @@ func (c *call) checkConnectionLimit() error {
 
 // checkClusterSize fails while fewer nodes run than the target size.
 func (c *call) checkClusterSize() error {
-	running := 0
+	running, target := 0, 0
+	if c.TargetSize != nil {
+		target = c.TargetSize()
+	}
 	for _, m := range c.Cluster().Members {
 		if m.Running {
 			running++
 		}
 	}
-	o := object{"status": "ok", "target_cluster_size": c.TargetSize, "current_cluster_size": running}
-	if running < c.TargetSize {
+	o := object{"status": "ok", "target_cluster_size": target, "current_cluster_size": running}
+	if running < target {
 		o["reason"] = "target cluster size has not been reached"
 		return c.CheckFailed(o)
 	}

@@ -57,7 +57,7 @@ type Config struct {
 	Version    string // of the server
 	Name       string // of this node
 	Listeners  []status.Listener
-	TargetSize int // how many nodes the cluster is to have; 0: not known
+	TargetSize func() int // how many nodes the cluster is to have; 0: not known
 	// Stop ends the process in order, some time after it has returned; nil: HTTP cannot stop it.
 	Stop func()
 	// Certificates returns those of the listeners with TLS; nil: there are none.

@@ -172,6 +172,9 @@ func (v *Values) check() error {
 	if len(v.ProxyProtocol) == 0 && len(v.ProxyTrusted) > 0 {
 		return errors.New("proxy-trusted has no effect without proxy-protocol: name the ports that get a PROXY header")
 	}
+	if v.StatefulSet != "" && (v.Expect != 0 || len(v.Join) == 0) {
+		return errors.New("statefulset needs join, and replaces expect: set join to the headless service, and remove expect")
+	}
 	return v.checkTLS()
 }
 

@@ -53,6 +53,9 @@ type Values struct {
 	Join        []string
 	Expect      int
 
+	StatefulSet       string
+	ServiceAccountDir string
+
 	ClusterTLS          bool
 	ClusterSecret       []string
 	ClusterSecretFile   string

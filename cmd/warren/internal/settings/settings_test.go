@@ -49,7 +49,7 @@ func TestDefaultsAreAWorkingSingleNode(t *testing.T) {
 		ClusterName: "warren", Join: []string{}, ClusterSecret: []string{},
 		DefaultUser: "guest", DefaultPass: "guest", LoopbackUsers: []string{"guest"},
 		ProxyProtocol: []string{}, ProxyTrusted: []netip.Prefix{},
-		DefaultVHost:   "/",
+		DefaultVHost: "/", ServiceAccountDir: "/var/run/secrets/kubernetes.io/serviceaccount",
 		MaxMessageSize: 16 << 20, FrameMax: 131072, ChannelMax: 2047,
 		Heartbeat: 60 * time.Second, HandshakeTimeout: 10 * time.Second,
 		MQTT:             MQTT{Exchange: "amq.topic", Prefetch: 1000, MaxExpiry: 24 * time.Hour, TopicAliasMax: 16, AllowAnonymous: true},
@@ -126,7 +126,7 @@ func TestEverySettingByFlagVariableAndFile(t *testing.T) {
 		"tls-verify": "verify_peer", "tls-fail-if-no-peer-cert": "true", "tls-min-version": "1.3",
 		"ssl-cert-login-from": "common_name", "ssl-cert-login-san-type": "uri", "ssl-cert-login-san-index": "2", "join": "a:1, b:2", "expect": "3", "cluster-secret": "s, t", "cluster-secret-file": "/s", "cluster-secret-create": "true", "cluster-tls": "true", "node-grace": "20s",
 		"heartbeat-timeout": "300ms", "default-user": "u", "default-pass": "p",
-		"default-vhost": "v", "load-definitions": "/defs",
+		"default-vhost": "v", "load-definitions": "/defs", "statefulset": "mq", "service-account-dir": "/sa",
 		"loopback-users": "x,y", "anonymous-login-user": "a", "anonymous-login-pass": "b", "channel-max-per-node": "7",
 		"connection-max": "8", "consumer-max-per-channel": "9", "max-message-size": "1MiB", "frame-max": "8KiB", "channel-max": "10",
 		"heartbeat": "5s", "handshake-timeout": "1s", "consumer-timeout": "1h", "snapshot-bytes": "2GiB", "raft-log-retention": "3GiB", "message-memory": "1GiB", "segment-bytes": "8MiB",
@@ -144,7 +144,7 @@ func TestEverySettingByFlagVariableAndFile(t *testing.T) {
 			}
 			// Some settings need others.
 			args := map[string][]string{
-				"expect": {"--join", "a:1"}, "cluster-secret-create": {"--cluster-secret-file", "s"},
+				"expect": {"--join", "a:1"}, "statefulset": {"--join", "a:1"}, "cluster-secret-create": {"--cluster-secret-file", "s"},
 				"proxy-protocol": {"--proxy-trusted", "::1"}, "proxy-trusted": {"--proxy-protocol", "mqtt"},
 				"amqps-addr": {"--tls-cert", "c", "--tls-key", "k"}, "https-addr": {"--tls-cert", "c", "--tls-key", "k"},
 				"mqtts-addr": {"--tls-cert", "c", "--tls-key", "k"}, "web-mqtts-addr": {"--tls-cert", "c", "--tls-key", "k"},

@@ -160,6 +160,16 @@ var table = []*Setting{
 		set:     number(func(v *Values) *int { return &v.Expect }, 0, 99),
 	},
 	{
+		Flag: "statefulset", Arg: "NAME", Default: "", Group: groupCluster,
+		Meaning: "Kubernetes StatefulSet that runs this node; the cluster forms, grows and shrinks with its replicas; replaces expect",
+		set:     optional(func(v *Values) *string { return &v.StatefulSet }),
+	},
+	{
+		Flag: "service-account-dir", Arg: "DIR", Default: "/var/run/secrets/kubernetes.io/serviceaccount", Group: groupCluster,
+		Meaning: "directory with the files token, ca.crt and namespace, with which the node reads its statefulset",
+		set:     text(func(v *Values) *string { return &v.ServiceAccountDir }),
+	},
+	{
 		Flag: "cluster-secret", Arg: "SECRET,...", Default: "", Group: groupCluster, Secret: true,
 		Meaning: "shared secret of all nodes, at least 16 bytes; if several, separated by commas, the first is sent and all are accepted; required to join other hosts",
 		set:     list(func(v *Values) *[]string { return &v.ClusterSecret }),
