@@ -3,35 +3,39 @@ package integration
 import (
 	"bytes"
 	"crypto/rand"
+	"encoding/json"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
+	amqp "github.com/rabbitmq/amqp091-go"
 	"go.yaml.in/yaml/v2"
 
 	"warren/integration/harness"
 )
 
-// These are the fields of Kubernetes' API that deploy/kubernetes uses
-// (https://kubernetes.io/docs/reference/kubernetes-api/). Any other field is an error, so that
-// misspelt ones are found.
+// These are the fields of Kubernetes' API that the tests read. The tests in deploy/helm check all
+// fields against Kubernetes' own types.
 type (
 	manifest struct {
-		APIVersion string `yaml:"apiVersion"`
-		Kind       string `yaml:"kind"`
-		Metadata   meta   `yaml:"metadata"`
-		Spec       spec   `yaml:"spec"`
+		Kind     string `yaml:"kind"`
+		Metadata meta   `yaml:"metadata"`
+		Spec     spec   `yaml:"spec"`
 	}
 	meta struct {
 		Name   string            `yaml:"name"`
@@ -40,30 +44,19 @@ type (
 	// spec belongs to a Service, a PodDisruptionBudget or a StatefulSet. The selector has two
 	// forms.
 	spec struct {
-		Type                     string         `yaml:"type"`
 		ClusterIP                string         `yaml:"clusterIP"`
 		PublishNotReadyAddresses bool           `yaml:"publishNotReadyAddresses"`
 		Ports                    []servicePort  `yaml:"ports"`
 		Selector                 map[string]any `yaml:"selector"`
-		MaxUnavailable           int            `yaml:"maxUnavailable"`
 		ServiceName              string         `yaml:"serviceName"`
 		Replicas                 int            `yaml:"replicas"`
 		PodManagementPolicy      string         `yaml:"podManagementPolicy"`
-		UpdateStrategy           struct {
-			Type string `yaml:"type"`
-		} `yaml:"updateStrategy"`
-		Template struct {
+		Template                 struct {
 			Metadata meta `yaml:"metadata"`
 			Spec     pod  `yaml:"spec"`
 		} `yaml:"template"`
 		VolumeClaimTemplates []struct {
 			Metadata meta `yaml:"metadata"`
-			Spec     struct {
-				AccessModes []string `yaml:"accessModes"`
-				Resources   struct {
-					Requests map[string]string `yaml:"requests"`
-				} `yaml:"resources"`
-			} `yaml:"spec"`
 		} `yaml:"volumeClaimTemplates"`
 	}
 	servicePort struct {
@@ -73,18 +66,9 @@ type (
 		Protocol   string `yaml:"protocol"`
 	}
 	pod struct {
-		TerminationGracePeriodSeconds int            `yaml:"terminationGracePeriodSeconds"`
-		AutomountServiceAccountToken  bool           `yaml:"automountServiceAccountToken"`
-		EnableServiceLinks            bool           `yaml:"enableServiceLinks"`
-		SecurityContext               map[string]any `yaml:"securityContext"`
-		TopologySpreadConstraints     []struct {
-			TopologyKey       string         `yaml:"topologyKey"`
-			MaxSkew           int            `yaml:"maxSkew"`
-			WhenUnsatisfiable string         `yaml:"whenUnsatisfiable"`
-			LabelSelector     map[string]any `yaml:"labelSelector"`
-		} `yaml:"topologySpreadConstraints"`
-		Containers []container `yaml:"containers"`
-		Volumes    []struct {
+		SecurityContext map[string]any `yaml:"securityContext"`
+		Containers      []container    `yaml:"containers"`
+		Volumes         []struct {
 			Name   string `yaml:"name"`
 			Secret struct {
 				SecretName  string `yaml:"secretName"`
@@ -97,27 +81,16 @@ type (
 		} `yaml:"volumes"`
 	}
 	container struct {
-		Name            string   `yaml:"name"`
-		Image           string   `yaml:"image"`
-		ImagePullPolicy string   `yaml:"imagePullPolicy"`
-		Args            []string `yaml:"args"`
-		Ports           []struct {
+		Args  []string `yaml:"args"`
+		Ports []struct {
 			Name          string `yaml:"name"`
 			ContainerPort int    `yaml:"containerPort"`
 			Protocol      string `yaml:"protocol"`
 		} `yaml:"ports"`
-		Env            []variable `yaml:"env"`
-		StartupProbe   probe      `yaml:"startupProbe"`
-		LivenessProbe  probe      `yaml:"livenessProbe"`
-		ReadinessProbe probe      `yaml:"readinessProbe"`
-		Lifecycle      struct {
-			PreStop struct {
-				Exec struct {
-					Command []string `yaml:"command"`
-				} `yaml:"exec"`
-			} `yaml:"preStop"`
-		} `yaml:"lifecycle"`
-		Resources       map[string]map[string]string `yaml:"resources"`
+		Env             []variable `yaml:"env"`
+		StartupProbe    probe      `yaml:"startupProbe"`
+		LivenessProbe   probe      `yaml:"livenessProbe"`
+		ReadinessProbe  probe      `yaml:"readinessProbe"`
 		SecurityContext struct {
 			AllowPrivilegeEscalation bool                `yaml:"allowPrivilegeEscalation"`
 			ReadOnlyRootFilesystem   bool                `yaml:"readOnlyRootFilesystem"`
@@ -150,9 +123,6 @@ type (
 			Path string `yaml:"path"`
 			Port string `yaml:"port"`
 		} `yaml:"httpGet"`
-		PeriodSeconds    int `yaml:"periodSeconds"`
-		TimeoutSeconds   int `yaml:"timeoutSeconds"`
-		FailureThreshold int `yaml:"failureThreshold"`
 	}
 )
 
@@ -163,7 +133,6 @@ func manifests(t *testing.T) map[string]manifest {
 	must(t, err)
 	all := map[string]manifest{}
 	d := yaml.NewDecoder(bytes.NewReader(text))
-	d.SetStrict(true)
 	for {
 		var m manifest
 		switch err := d.Decode(&m); {
@@ -180,12 +149,6 @@ func manifests(t *testing.T) map[string]manifest {
 // ports, variables and paths match the program and its image.
 func TestKubernetesManifests(t *testing.T) {
 	all := manifests(t)
-	versions := map[string]string{"Service": "v1", "PodDisruptionBudget": "policy/v1", "StatefulSet": "apps/v1"}
-	for name, m := range all {
-		if versions[m.Kind] != m.APIVersion {
-			t.Errorf("%s has apiVersion %q", name, m.APIVersion)
-		}
-	}
 	set := all["StatefulSet/warren"].Spec
 	p := set.Template.Spec
 	c := p.Containers[0]
@@ -257,16 +220,8 @@ func TestKubernetesManifests(t *testing.T) {
 	if env(c, "WARREN_CLUSTER_SECRET_FILE") != mounts["secret"]+"/cluster-secret" || !strings.HasPrefix(env(c, "WARREN_DATA_DIR"), mounts[data]+"/") {
 		t.Errorf("mounts %v, and the settings name others", mounts)
 	}
-	stop := c.Lifecycle.PreStop.Exec.Command
-	seconds, err := strconv.Atoi(stop[len(stop)-1])
-	if err != nil || seconds+15 > p.TerminationGracePeriodSeconds {
-		t.Errorf("preStop %q may outlast the grace period of %d s", stop, p.TerminationGracePeriodSeconds)
-	}
 	if !c.SecurityContext.ReadOnlyRootFilesystem || c.SecurityContext.AllowPrivilegeEscalation || p.SecurityContext["runAsNonRoot"] != true {
 		t.Error("the container may do more than it has to")
-	}
-	if env(c, "WARREN_EXPECT") != strconv.Itoa(set.Replicas) {
-		t.Error("not all replicas found the cluster")
 	}
 }
 
@@ -291,29 +246,41 @@ func podSecret(t *testing.T) map[string]string {
 	return values
 }
 
-// TestKubernetesPods runs the pods of the manifest as processes, with its arguments and variables,
-// but with ports of their own. All start at once. One is stopped as Kubernetes does it, with the
-// preStop command and SIGTERM, and returns.
-func TestKubernetesPods(t *testing.T) {
-	t.Parallel()
-	all := manifests(t)
-	set := all["StatefulSet/warren"].Spec
-	c := set.Template.Spec.Containers[0]
+// A podSet runs the pods of the manifest as processes, with its arguments and variables, but with
+// ports of their own. It also plays the API server.
+type podSet struct {
+	*cluster
+	container container
+	replicas  atomic.Int32 // negative: the release is uninstalled
+	bound     sync.Map     // names of claims
+}
+
+func newPodSet(t *testing.T, pods, replicas int) *podSet {
+	t.Helper()
+	s := &podSet{cluster: newCluster(t, pods), container: manifests(t)["StatefulSet/warren"].Spec.Template.Spec.Containers[0]}
+	s.replicas.Store(int32(replicas))
+	api := httptest.NewTLSServer(s)
+	t.Cleanup(api.Close)
+	host, port, _ := net.SplitHostPort(api.Listener.Addr().String())
 	secret := podSecret(t)
-	cl := newCluster(t, set.Replicas)
-	secretFile := filepath.Join(cl.dir, "cluster-secret")
-	must(t, os.WriteFile(secretFile, []byte(secret["cluster-secret"]), 0o600))
-	// A pod has its own address and name, a process here its own ports. Start adds "serve".
-	join := make([]string, 0, len(cl.nodes))
-	for _, n := range cl.nodes {
+	for name, content := range map[string]string{
+		"cluster-secret": secret["cluster-secret"], "token": "t0ken", "namespace": "shop",
+		"ca.crt": string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: api.Certificate().Raw})),
+	} {
+		must(t, os.WriteFile(filepath.Join(s.dir, name), []byte(content), 0o600))
+	}
+	var join []string
+	for _, n := range s.nodes {
 		join = append(join, n.Peer)
 	}
-	for i, n := range cl.nodes {
+	for i, n := range s.nodes {
 		n.Name = fmt.Sprintf("warren-%d", i)
-		n.URL = "amqp://" + env(c, "WARREN_DEFAULT_USER") + ":" + secret["rabbitmq-password"] + "@" + n.AMQP
-		n.Args = append(slices.Clone(c.Args[1:]), "--data-dir", n.Dir, "--amqp-addr", n.AMQP, "--http-addr", n.HTTP, "--cluster-addr", n.Peer,
-			"--cluster-advertise", n.Peer, "--join", strings.Join(join, ","), "--cluster-secret-file", secretFile, "--disk-free-limit", "1MB", "--metrics-addr", "", "--mqtt-addr", "", "--web-mqtt-addr", "")
-		for _, e := range c.Env {
+		n.URL = "amqp://" + env(s.container, "WARREN_DEFAULT_USER") + ":" + secret["rabbitmq-password"] + "@" + n.AMQP
+		// Start adds "serve".
+		n.Args = append(slices.Clone(s.container.Args[1:]), "--data-dir", n.Dir, "--amqp-addr", n.AMQP, "--http-addr", n.HTTP, "--cluster-addr", n.Peer,
+			"--cluster-advertise", n.Peer, "--join", strings.Join(join, ","), "--cluster-secret-file", filepath.Join(s.dir, "cluster-secret"),
+			"--service-account-dir", s.dir, "--disk-free-limit", "1MB", "--metrics-addr", "", "--mqtt-addr", "", "--web-mqtt-addr", "")
+		for _, e := range s.container.Env {
 			value := e.Value
 			if ref := e.ValueFrom.SecretKeyRef; ref.Name != "" {
 				value = secret[ref.Key]
@@ -323,55 +290,168 @@ func TestKubernetesPods(t *testing.T) {
 			}
 			n.Env = append(n.Env, e.Name+"="+value)
 		}
-		n.Env = append(n.Env, "WARREN_LOOPBACK_USERS=") // of the image
-		n.start(t)
+		n.Env = append(n.Env, "WARREN_LOOPBACK_USERS=", "KUBERNETES_SERVICE_HOST="+host, "KUBERNETES_SERVICE_PORT="+port)
 	}
-	for _, n := range cl.nodes {
-		eventually(t, n.Name+" is ready", func() error { return probeOf(c.ReadinessProbe, n) })
-		n.waitReady(t)
-		for _, p := range []probe{c.StartupProbe, c.LivenessProbe} {
-			if err := probeOf(p, n); err != nil {
-				t.Errorf("%s is not alive: %v", n.Name, err)
+	return s
+}
+
+func (s *podSet) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	_, bound := s.bound.Load(strings.TrimPrefix(r.URL.Path, "/api/v1/namespaces/shop/persistentvolumeclaims/"))
+	switch replicas := s.replicas.Load(); {
+	case replicas < 0 || r.Header.Get("Authorization") != "Bearer t0ken":
+		w.WriteHeader(http.StatusUnauthorized)
+	case r.URL.Path == "/apis/apps/v1/namespaces/shop/statefulsets/warren":
+		fmt.Fprintf(w, `{"spec": {"replicas": %d, "volumeClaimTemplates": [{"metadata": {"name": "data"}}]}}`, replicas)
+	case r.URL.Path == "/api/v1/namespaces/shop":
+		fmt.Fprint(w, "{}")
+	case bound:
+		fmt.Fprint(w, `{"status": {"phase": "Bound"}}`)
+	default:
+		w.WriteHeader(http.StatusNotFound)
+	}
+}
+
+// run starts pods, and restarts those that end, until all are ready.
+func (s *podSet) run(t *testing.T, pods ...*node) {
+	t.Helper()
+	eventually(t, "the pods are ready", func() (err error) {
+		for _, n := range pods {
+			if !n.Running() {
+				n.start(t)
 			}
+			err = errors.Join(err, probeOf(s.container.ReadinessProbe, n))
+		}
+		return err
+	})
+}
+
+// voters returns an error unless a node sees so many members, and all of them vote.
+func (s *podSet) voters(t *testing.T, n *node, want int) error {
+	out, err := exec.Command(executable(t, "warrenctl"), "--node", "unix://"+filepath.Join(n.Dir, "operator.sock"), "cluster_status", "--formatter", "json").Output()
+	must(t, err)
+	var status struct {
+		Members []struct {
+			Voter bool `json:"raft_voter"`
 		}
 	}
-	stopped := cl.nodes[1]
-	conn := dial(t, stopped)
-	command := c.Lifecycle.PreStop.Exec.Command
-	stop := exec.Command(executable(t, filepath.Base(command[0])), command[1:]...)
-	stop.Env = append(os.Environ(), append(slices.Clone(stopped.Env), "WARREN_DATA_DIR="+stopped.Dir)...)
-	if out, err := stop.CombinedOutput(); err != nil {
-		t.Fatalf("preStop: %v\n%s", err, out)
+	must(t, json.Unmarshal(out, &status))
+	if got := fmt.Sprint(status.Members); got != fmt.Sprint(slices.Repeat([]struct{ bool }{{true}}, want)) {
+		return fmt.Errorf("want %d voters and no other members, got %s", want, got)
 	}
-	if !conn.IsClosed() {
-		eventually(t, "the client is sent away", func() error {
-			if !conn.IsClosed() {
-				return errors.New("it is connected")
-			}
-			return nil
-		})
+	return nil
+}
+
+func awaitLog(t *testing.T, n *node, text string) {
+	t.Helper()
+	eventually(t, n.Name+" logs "+text, func() error {
+		if n.Count(text) == 0 {
+			return errors.New(n.LogTail())
+		}
+		return nil
+	})
+}
+
+// terminate sends SIGTERM to pods at once, and waits until all have ended without an error.
+func terminate(t *testing.T, pods ...*node) {
+	t.Helper()
+	for _, n := range pods {
+		_ = n.Signal(syscall.SIGTERM) // a removed node may have ended already
 	}
-	if err := probeOf(c.ReadinessProbe, stopped); err == nil {
-		t.Error("a drained pod is ready")
+	for _, n := range pods {
+		n.awaitEnd(t, "SIGTERM")
+		must(t, n.Err())
 	}
-	if err := probeOf(c.LivenessProbe, stopped); err != nil {
-		t.Errorf("a drained pod is not alive: %v", err)
-	}
-	stopped.stop(t)
-	stopped.start(t)
-	eventually(t, "the pod is back", func() error { return probeOf(c.ReadinessProbe, stopped) })
-	// Without a majority a pod is alive and not ready.
-	cl.nodes[0].kill(t)
-	cl.nodes[2].kill(t)
-	eventually(t, "the last pod is not ready", func() error {
-		if probeOf(c.ReadinessProbe, stopped) == nil {
+}
+
+// TestKubernetesPods stops pods as Kubernetes does. A pod waits for a quorum of the others, unless
+// the release is uninstalled.
+func TestKubernetesPods(t *testing.T) {
+	t.Parallel()
+	s := newPodSet(t, 3, 3)
+	s.run(t, s.nodes...)
+	a, b, c := s.nodes[0], s.nodes[1], s.nodes[2]
+	must(t, probeOf(s.container.StartupProbe, a))
+
+	c.kill(t)
+	must(t, b.Signal(syscall.SIGTERM))
+	awaitLog(t, b, "a quorum of the other nodes")
+	declareDurable(t, open(t, a), "still-served")
+	s.run(t, c)
+	b.awaitEnd(t, "the others have a quorum")
+	must(t, b.Err())
+
+	s.replicas.Store(-1)
+	terminate(t, c)
+	eventually(t, "a pod without a quorum is not ready", func() error {
+		if probeOf(s.container.ReadinessProbe, a) == nil {
 			return errors.New("it is")
 		}
 		return nil
 	})
-	if err := probeOf(c.LivenessProbe, stopped); err != nil {
-		t.Errorf("a pod without a quorum is not alive: %v", err)
+	must(t, probeOf(s.container.LivenessProbe, a))
+	s.run(t, a, b) // members start without the API server
+}
+
+// TestKubernetesScaling takes a message through growing, a lost volume, shrinking with a dead pod,
+// and growing onto old volumes.
+func TestKubernetesScaling(t *testing.T) {
+	t.Parallel()
+	s := newPodSet(t, 5, 1)
+	first := s.nodes[0]
+	s.run(t, first)
+	ch := openConfirming(t, first)
+	declareDurable(t, ch, "kept")
+	confirmed(t, ch, "", "kept", amqp.Publishing{DeliveryMode: 2, Body: []byte("m")})
+
+	s.replicas.Store(5)
+	s.run(t, s.nodes...)
+	eventually(t, "five voters", func() error { return s.voters(t, first, 5) })
+
+	first.kill(t)
+	first.wipe(t)
+	s.run(t, first)
+	must(t, s.voters(t, first, 5)) // a ready pod has replaced its old node
+
+	s.nodes[4].kill(t)
+	s.replicas.Store(1)
+	terminate(t, s.nodes[1:4]...)
+	eventually(t, "one voter", func() error { return s.voters(t, first, 1) })
+	wantDepth(t, open(t, first), "kept", 1)
+	if _, err := os.Stat(filepath.Join(s.nodes[1].Dir, "messages")); err != nil {
+		t.Errorf("shrinking has deleted data: %v", err)
 	}
+
+	s.replicas.Store(3)
+	s.run(t, s.nodes[:3]...)
+	first.kill(t)
+	s.run(t, s.nodes[1:3]...)
+	wantDepth(t, open(t, s.nodes[1]), "kept", 1)
+}
+
+// TestKubernetesForcedDeletion starts a pod on a new volume while its old process still runs.
+func TestKubernetesForcedDeletion(t *testing.T) {
+	t.Parallel()
+	s := newPodSet(t, 4, 3)
+	s.run(t, s.nodes[:3]...)
+	old, next := s.nodes[2], s.nodes[3]
+	next.Args = append(next.Args, "--node-name", old.Name)
+	s.run(t, next)
+	old.kill(t)
+	eventually(t, "the old node is removed", func() error { return s.voters(t, next, 3) })
+}
+
+// TestKubernetesKeptVolume starts one new pod while the volume of a former pod exists. The pod forms
+// a cluster only after that volume is gone.
+func TestKubernetesKeptVolume(t *testing.T) {
+	t.Parallel()
+	s := newPodSet(t, 2, 1)
+	s.bound.Store("data-warren-2", true)
+	first := s.nodes[0]
+	first.start(t)
+	awaitLog(t, first, "data-warren-2")
+	awaitLog(t, first, "a cluster to join: none is in sight")
+	s.bound.Clear()
+	s.run(t, first)
 }
 
 // probeOf runs a probe once, as a kubelet does.

@@ -11,9 +11,9 @@ kind: PodDisruptionBudget
 metadata:
   name: warren
   labels:
-    app.kubernetes.io/name: warren
     app.kubernetes.io/instance: warren
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: warren
     helm.sh/chart: warren-0.0.0
 spec:
   maxUnavailable: 1
@@ -22,15 +22,61 @@ spec:
       app.kubernetes.io/name: warren
       app.kubernetes.io/instance: warren
 ---
-# Names of the pods, for the nodes. A pod must be found before it is ready, and while it is drained.
+# Nodes read their own StatefulSet, claims and namespace, to form, shrink and stop the cluster safely.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: warren
+  labels:
+    app.kubernetes.io/instance: warren
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: warren
+    helm.sh/chart: warren-0.0.0
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: warren
+  labels:
+    app.kubernetes.io/instance: warren
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: warren
+    helm.sh/chart: warren-0.0.0
+rules:
+  - {apiGroups: [apps], resources: [statefulsets], verbs: [get], resourceNames: [warren]}
+  - {apiGroups: [""], resources: [namespaces], verbs: [get]}
+  - apiGroups: [""]
+    resources: [persistentvolumeclaims]
+    verbs: [get]
+    resourceNames:
+      - data-warren-1
+      - data-warren-2
+      - data-warren-3
+      - data-warren-4
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: warren
+  labels:
+    app.kubernetes.io/instance: warren
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: warren
+    helm.sh/chart: warren-0.0.0
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: warren}
+subjects:
+  - {kind: ServiceAccount, name: warren}
+---
+# Names of the pods, for the nodes and for Prometheus. Both must also find a pod that is not ready.
 apiVersion: v1
 kind: Service
 metadata:
   name: warren-nodes
   labels:
-    app.kubernetes.io/name: warren
+    app.kubernetes.io/component: nodes
     app.kubernetes.io/instance: warren
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: warren
     helm.sh/chart: warren-0.0.0
 spec:
   clusterIP: None
@@ -41,18 +87,19 @@ spec:
   ports:
     - {name: cluster-tcp, port: 7900, targetPort: cluster-tcp, protocol: TCP}
     - {name: cluster-udp, port: 7900, targetPort: cluster-udp, protocol: UDP}
+    - {name: prometheus, port: 15692, targetPort: prometheus, protocol: TCP}
 ---
-# For clients: the pods that are ready.
+# For clients: the pods that are ready. It may be public, so it lacks the metrics port.
 apiVersion: v1
 kind: Service
 metadata:
   name: warren
   labels:
-    app.kubernetes.io/name: warren
+    app.kubernetes.io/component: clients
     app.kubernetes.io/instance: warren
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: warren
     helm.sh/chart: warren-0.0.0
-    app.kubernetes.io/component: clients
 spec:
   type: ClusterIP
   selector:
@@ -61,7 +108,6 @@ spec:
   ports:
     - {name: amqp, port: 5672, targetPort: amqp, protocol: TCP}
     - {name: http, port: 15672, targetPort: http, protocol: TCP}
-    - {name: prometheus, port: 15692, targetPort: prometheus, protocol: TCP}
     - {name: mqtt, port: 1883, targetPort: mqtt, protocol: TCP}
     - {name: web-mqtt, port: 15675, targetPort: web-mqtt, protocol: TCP}
 ---
@@ -70,9 +116,9 @@ kind: StatefulSet
 metadata:
   name: warren
   labels:
-    app.kubernetes.io/name: warren
     app.kubernetes.io/instance: warren
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: warren
     helm.sh/chart: warren-0.0.0
 spec:
   serviceName: warren-nodes
@@ -87,21 +133,22 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: warren
         app.kubernetes.io/instance: warren
+        app.kubernetes.io/name: warren
     spec:
-      # preStop may take 240 s, and the node needs time to stop after it.
+      # A node waits up to 240 s until the cluster can do without it, and then needs time to stop.
       terminationGracePeriodSeconds: 300
-      automountServiceAccountToken: false
+      serviceAccountName: warren
       # Variables of other services could look like settings.
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
@@ -137,7 +184,11 @@ spec:
             - {name: WARREN_CLUSTER_ADVERTISE, value: "$(WARREN_NODE_NAME).warren-nodes:7900"}
             # This name has the addresses of all pods. Nodes look it up again on each try.
             - {name: WARREN_JOIN, value: "warren-nodes:7900"}
-            - {name: WARREN_EXPECT, value: "3"}
+            # Nodes read the number of replicas from Kubernetes, so scaling restarts no pod.
+            - {name: WARREN_STATEFULSET, value: warren}
+            - name: POD_NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - {name: WARREN_CLUSTER_NAME, value: "warren.$(POD_NAMESPACE)"}
             - {name: WARREN_CLUSTER_SECRET_FILE, value: /etc/warren/cluster-secret}
             - {name: WARREN_DATA_DIR, value: /var/lib/warren/data}
             - {name: WARREN_DISK_FREE_LIMIT, value: 2GB}
@@ -158,17 +209,12 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # A node is ready when it serves clients: it has caught up, knows a leader and is not drained.
+          # A node is ready when it serves clients: it votes, knows a leader and is not drained.
           readinessProbe:
             httpGet: {path: /api/health/checks/ready-to-serve-clients, port: http}
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 3
-          lifecycle:
-            preStop:
-              exec:
-                # Waits until the others have a quorum without this node, then moves its clients there.
-                command: [/usr/bin/warrenctl, drain, --await-quorum, -t, "240"]
           resources:
             limits:
               memory: 2Gi

@@ -8,9 +8,16 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
 {{- define "warren.labels" -}}
-{{ include "warren.selector" . }}
-app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
+{{- $own := dict "app.kubernetes.io/managed-by" .Release.Service "helm.sh/chart" (printf "%s-%s" .Chart.Name .Chart.Version) }}
+{{- merge $own (include "warren.selector" . | fromYaml) .Values.commonLabels | toYaml }}
+{{- end }}
+
+{{- /* The Secret with the definitions, or nothing. */}}
+{{- define "warren.definitionsSecret" -}}
+{{- with .Values.loadDefinition }}
+{{- if and .definitions .existingSecret }}{{ fail "set loadDefinition.definitions or loadDefinition.existingSecret, not both" }}{{ end }}
+{{- if .definitions }}{{ include "warren.name" $ }}-definitions{{ else }}{{ .existingSecret }}{{ end }}
+{{- end }}
 {{- end }}
 
 {{- define "warren.tlsSecret" -}}

@@ -17,7 +17,7 @@ data:
   cluster-secret: {{ index $old "cluster-secret" | default (randAlphaNum 48 | b64enc) }}
   {{- end }}
 {{- end }}
-{{- if and .Values.auth.tls.enabled (not .Values.auth.tls.existingSecret) }}
+{{- if and (or .Values.auth.tls.enabled .Values.auth.tls.betweenNodes) (not .Values.auth.tls.existingSecret) }}
 {{- $tls := (lookup "v1" "Secret" .Release.Namespace (include "warren.tlsSecret" .)).data }}
 {{- if not $tls }}
 {{- $ca := genCA (printf "%s CA" $name) 3650 }}
@@ -35,4 +35,14 @@ metadata:
   labels: {{- include "warren.labels" . | nindent 4 }}
   annotations: {helm.sh/resource-policy: keep}
 data: {{- toYaml $tls | nindent 2 }}
+{{- end }}
+{{- with .Values.loadDefinition.definitions }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ include "warren.definitionsSecret" $ }}
+  labels: {{- include "warren.labels" $ | nindent 4 }}
+data:
+  {{ $.Values.loadDefinition.key }}: {{ ternary . (toJson .) (kindIs "string" .) | b64enc }}
 {{- end }}

@@ -3,12 +3,11 @@ apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
   name: {{ include "warren.name" . }}
-  labels: {{- include "warren.labels" . | nindent 4 }}
-    {{- with .Values.metrics.serviceMonitor.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+  labels: {{- merge (deepCopy .Values.metrics.serviceMonitor.labels) (include "warren.labels" . | fromYaml) | toYaml | nindent 4 }}
 spec:
   selector:
     matchLabels: {{- include "warren.selector" . | nindent 6 }}
-      app.kubernetes.io/component: clients
+      app.kubernetes.io/component: nodes
   endpoints:
     - {port: prometheus, interval: {{ .Values.metrics.serviceMonitor.interval }}}
 {{- end }}

@@ -2,6 +2,14 @@
 {{- fail "replicaCount must be 1, 3 or 5: an even number survives no more failures" }}
 {{- end }}
 {{- $name := include "warren.name" . }}
+{{- $tls := or .Values.auth.tls.enabled .Values.auth.tls.betweenNodes }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $running := false }}
+{{- range (first .spec.template.spec.containers).env }}{{ if eq .name "WARREN_CLUSTER_TLS" }}{{ $running = eq .value "true" }}{{ end }}{{ end }}
+{{- if ne $running $.Values.auth.tls.betweenNodes }}
+{{- fail "auth.tls.betweenNodes cannot change while the nodes run: uninstall the release and install it again; its volumes and Secrets stay" }}
+{{- end }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -17,14 +25,19 @@ spec:
     matchLabels: {{- include "warren.selector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "warren.selector" . | nindent 8 }}
-      {{- with .Values.podAnnotations }}
+      labels: {{- merge (include "warren.selector" . | fromYaml) .Values.podLabels .Values.commonLabels | toYaml | nindent 8 }}
+      {{- $annotations := deepCopy .Values.podAnnotations }}
+      {{- with .Values.loadDefinition.definitions }}{{ $_ := set $annotations "checksum/definitions" (toJson . | sha256sum) }}{{ end }}
+      {{- with $annotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
-      # preStop may take 240 s, and the node needs time to stop after it.
+      # A node waits up to 240 s until the cluster can do without it, and then needs time to stop.
       terminationGracePeriodSeconds: 300
-      automountServiceAccountToken: false
+      serviceAccountName: {{ $name }}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ . }}
+      {{- end }}
       # Variables of other services could look like settings.
       enableServiceLinks: false
       {{- with .Values.image.pullSecrets }}
@@ -32,13 +45,11 @@ spec:
         - {name: {{ . }}}
       {{- end }}
       {{- end }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+      {{- $security := .Values.podSecurityContext }}
+      {{- if .Capabilities.APIVersions.Has "security.openshift.io/v1" }}
+      {{- $security = omit $security "runAsUser" "runAsGroup" "fsGroup" }}
+      {{- end }}
+      securityContext: {{- toYaml $security | nindent 8 }}
       topologySpreadConstraints:
         {{- if .Values.topologySpreadConstraints }}{{ toYaml .Values.topologySpreadConstraints | nindent 8 }}
         {{- else }}{{ range list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
@@ -82,7 +93,11 @@ spec:
             - {name: WARREN_CLUSTER_ADVERTISE, value: "$(WARREN_NODE_NAME).{{ $name }}-nodes:7900"}
             # This name has the addresses of all pods. Nodes look it up again on each try.
             - {name: WARREN_JOIN, value: "{{ $name }}-nodes:7900"}
-            - {name: WARREN_EXPECT, value: {{ .Values.replicaCount | quote }}}
+            # Nodes read the number of replicas from Kubernetes, so scaling restarts no pod.
+            - {name: WARREN_STATEFULSET, value: {{ $name }}}
+            - name: POD_NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - {name: WARREN_CLUSTER_NAME, value: {{ .Values.clusterName | default (printf "%s.$(POD_NAMESPACE)" $name) | quote }}}
             - {name: WARREN_CLUSTER_SECRET_FILE, value: /etc/warren/cluster-secret}
             - {name: WARREN_DATA_DIR, value: /var/lib/warren/data}
             - {name: WARREN_DISK_FREE_LIMIT, value: 2GB}
@@ -91,9 +106,17 @@ spec:
             - {name: WARREN_AMQPS_ADDR, value: ":5671"}
             - {name: WARREN_HTTPS_ADDR, value: ":15671"}
             - {name: WARREN_MQTTS_ADDR, value: ":8883"}
+            {{- end }}
+            {{- if .Values.auth.tls.betweenNodes }}
+            - {name: WARREN_CLUSTER_TLS, value: "true"}
+            {{- end }}
+            {{- if $tls }}
             - {name: WARREN_TLS_CERT, value: /etc/warren-tls/tls.crt}
             - {name: WARREN_TLS_KEY, value: /etc/warren-tls/tls.key}
             - {name: WARREN_TLS_CA, value: /etc/warren-tls/ca.crt}
+            {{- end }}
+            {{- if include "warren.definitionsSecret" . }}
+            - {name: WARREN_LOAD_DEFINITIONS, value: /etc/warren-definitions/definitions.json}
             {{- end }}
             - {name: WARREN_DEFAULT_USER, value: {{ .Values.auth.username | quote }}}
             - name: WARREN_DEFAULT_PASS
@@ -112,19 +135,12 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # A node is ready when it serves clients: it has caught up, knows a leader and is not drained.
+          # A node is ready when it serves clients: it votes, knows a leader and is not drained.
           readinessProbe:
             httpGet: {path: /api/health/checks/ready-to-serve-clients, port: http}
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 3
-          {{- if gt (int .Values.replicaCount) 1 }}
-          lifecycle:
-            preStop:
-              exec:
-                # Waits until the others have a quorum without this node, then moves its clients there.
-                command: [/usr/bin/warrenctl, drain, --await-quorum, -t, "240"]
-          {{- end }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           securityContext:
             allowPrivilegeEscalation: false
@@ -133,19 +149,31 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/warren}
             - {name: secret, mountPath: /etc/warren, readOnly: true}
-            {{- if .Values.auth.tls.enabled }}
+            {{- if $tls }}
             - {name: tls, mountPath: /etc/warren-tls, readOnly: true}
             {{- end }}
+            {{- if include "warren.definitionsSecret" . }}
+            - {name: definitions, mountPath: /etc/warren-definitions, readOnly: true}
+            {{- end }}
+            {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         - name: secret
           secret:
             secretName: {{ .Values.auth.existingClusterSecret | default $name }}
             defaultMode: 0440
             items: [{key: cluster-secret, path: cluster-secret}]
-        {{- if .Values.auth.tls.enabled }}
+        {{- if $tls }}
         - name: tls
           secret: {secretName: {{ include "warren.tlsSecret" . }}, defaultMode: 0440}
         {{- end }}
+        {{- with include "warren.definitionsSecret" . }}
+        - name: definitions
+          secret:
+            secretName: {{ . }}
+            defaultMode: 0440
+            items: [{key: {{ $.Values.loadDefinition.key }}, path: definitions.json}]
+        {{- end }}
+        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
     - metadata:
         name: data
