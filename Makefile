@@ -79,6 +79,12 @@ CHAOS_TIME ?= 10m
 chaos: ## faults of all kinds on real clusters, judged by history, as root; CHAOS_TIME=2h CHAOS_SEED=1
 	CHAOS_TIME=$(CHAOS_TIME) go test -buildvcs=false -count=1 -v -timeout 0 -run '^TestChaos$$' ./integration/chaos
 
+# For what it needs, see integration/kubernetes/doc.go.
+.PHONY: kubernetes
+kubernetes: ## test the Helm chart on the cluster that kubectl points to; KUBE_IMAGE=REPOSITORY:TAG
+	KUBE_IMAGE='$(or $(KUBE_IMAGE),$(error set KUBE_IMAGE to an image that the cluster can pull))' \
+		go test -buildvcs=false -count=1 -v -timeout 0 ./integration/kubernetes
+
 # For the variables, see "Simulation tests" in docs/testing.md. With GODEBUG, a panic names its seed.
 SIM_TIME ?= 5m
 .PHONY: sim
