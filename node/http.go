@@ -98,7 +98,7 @@ const OperatorSocket = "operator.sock"
 // because the path is too long.
 func (n *Node) serveOperator() {
 	path := filepath.Join(n.cfg.DataDir, OperatorSocket)
-	l, err := listenPrivately(path)
+	l, err := ListenPrivately(path)
 	if err != nil {
 		n.log.Warn("no operator socket: warrenctl needs a user and a password", "path", path, "err", err)
 		return
@@ -107,7 +107,8 @@ func (n *Node) serveOperator() {
 	n.serveHTTP(n.operatorHTTP, l)
 }
 
-func listenPrivately(path string) (net.Listener, error) {
+// ListenPrivately opens a Unix socket in a locked data directory, for this user and root only.
+func ListenPrivately(path string) (net.Listener, error) {
 	// A process that was killed leaves its socket behind. The lock of the data directory keeps
 	// other processes away.
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -28,6 +28,8 @@ const (
 	restoringFile = "restoring" // exists while a backup is being restored
 	divergedFile  = "diverged"  // see MarkDiverged
 	resettingDir  = "resetting" // exists while SetAside moves files
+	emptyFile     = "was-empty" // in resettingDir: see ResetEmpty
+	joinFile      = "join"      // see SaveJoin
 	crashNoteFile = "crash-note"
 	stagingDir    = "recovery.tmp" // the new files, while a recovery builds them
 	recoveringDir = "recovering"   // the same, from its commit until they are in place
@@ -65,6 +67,9 @@ func Damaged(err error) bool {
 // stays when the node's address or host name changes. A node that has kept only its id gets a new
 // one: the cluster would count on the votes and entries that it has lost.
 func Identify(dir string) (string, error) {
+	if _, err := finishResetEmpty(dir); err != nil {
+		return "", err
+	}
 	if err := checkComplete(dir); err != nil {
 		return "", err
 	}

@@ -72,6 +72,8 @@ type stopped struct {
 	replay    *replica.Replay
 }
 
+var errEmptyLog = errors.New("has an empty log")
+
 // openStopped loads the directory's snapshot. work must exist, and belongs to the caller.
 func openStopped(dir, work string, note *replica.CrashNote) (*stopped, error) {
 	if err := checkComplete(dir); err != nil {
@@ -89,7 +91,7 @@ func openStopped(dir, work string, note *replica.CrashNote) (*stopped, error) {
 		return nil, errors.Join(err, log.Damage(), s.close())
 	}
 	if s.Last.Index == 0 {
-		return nil, errors.Join(cmp.Or(log.Damage(), fmt.Errorf("%s has an empty log: this node never received any data, use another one", dir)), s.close())
+		return nil, errors.Join(cmp.Or(log.Damage(), fmt.Errorf("%s %w: this node never received any data, use another one", dir, errEmptyLog)), s.close())
 	}
 	return s, nil
 }

@@ -166,6 +166,9 @@ func (p *Replay) Last() Position { return p.last }
 // LastTime returns the wall time of the last entry, in milliseconds since the Unix epoch, or 0.
 func (p *Replay) LastTime() int64 { return p.wall }
 
+// MemberCount returns the number of members at the last entry, with or without a vote.
+func (p *Replay) MemberCount() int { return len(p.config.Servers) }
+
 // Voters returns the ids of the voters at the last entry.
 func (p *Replay) Voters() (ids []string) {
 	for _, s := range p.config.Servers {
