@@ -17,7 +17,8 @@ var triedElsewhere = map[string]string{
 	"drain": "TestRollingRestart", "revive": "TestRollingRestart", "add_member": "TestGrowAndShrink", "await_online_quorum_plus_one": "TestRollingRestart",
 	"reload": "TestReload", "shovel": "TestShovelCommand", "shovel_status": "TestShovel", "restart_shovel": "TestShovel", "delete_shovel": "TestShovel",
 	"trace_on": "TestFirehose", "trace_off": "TestFirehose",
-	"set_log_level": "TestSetLogLevel", "list_mqtt_connections": "TestMQTTManagement",
+	"await_online_nodes": "TestJoinClusterScripts",
+	"set_log_level":      "TestSetLogLevel", "list_mqtt_connections": "TestMQTTManagement",
 }
 
 // TestVerbs runs every command of warrenctl against real nodes, each against another one, and fails

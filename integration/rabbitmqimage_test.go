@@ -82,6 +82,7 @@ func TestRabbitMQImage(t *testing.T) {
 		command: append(composeCommand(t), "-f", filepath.Join(dir, "compose.yml"), "--project-directory", dir, "-p", fmt.Sprintf("warrenimage%d", os.Getpid())),
 		env:     append(os.Environ(), "IMAGE="+rabbitMQImage(t), "WARREN_BIN="+filepath.Dir(executable(t, "warren"))),
 	}
+	t.Run("other clusters", func(t *testing.T) { testOtherClusters(t, c.env) })
 	services := []string{"mounted", "command", "detached", "script", "restricted", "mq1", "mq2", "mq3"}
 	c.start(t)
 	c.waitHealthy(t, services...)

@@ -76,18 +76,21 @@ func thisMachine(v settings.Values) doctor.System {
 	sys.Secrets = func() ([]string, error) { return clusterSecrets(v) }
 	sys.ErrSecret = node.ErrSecret
 	sys.Cluster = datadir.ClusterID
-	sys.Knock = func(ctx context.Context, addr string) (string, error) {
-		secrets, err := clusterSecrets(v)
-		if err != nil {
-			return "", err
-		}
-		var t *node.TLS
-		if c := tlsConfig(v); v.ClusterTLS {
-			t = &c
-		}
-		return node.Knock(ctx, addr, secrets, t)
-	}
+	sys.Knock = func(ctx context.Context, addr string) (string, error) { return knock(ctx, v, addr) }
 	sys.CertExpiry = func() (time.Time, error) { return node.CertificateExpiry(tlsConfig(v)) }
 	sys.Unknown = func() []string { return settings.UnknownVariables(os.Environ()) }
 	return sys
+}
+
+// knock greets another node with the secrets of this one, and returns the id of its cluster, or "".
+func knock(ctx context.Context, v settings.Values, addr string) (string, error) {
+	secrets, err := clusterSecrets(v)
+	if err != nil {
+		return "", err
+	}
+	var t *node.TLS
+	if c := tlsConfig(v); v.ClusterTLS {
+		t = &c
+	}
+	return node.Knock(ctx, addr, secrets, t)
 }

@@ -48,6 +48,9 @@ a wrong setting; 128 plus the signal number after a second signal.`,
 				cfg.Settings = reader.Shown()
 				cfg.Reread = rereader(reader, level)
 				cfg.SetLogLevel = func(name string) error { return setLevel(level, name) }
+				if values.AsRabbitMQ {
+					return openApp(cfg, values)
+				}
 				return openNode(cfg)
 			}
 			signals := make(chan os.Signal, 2)

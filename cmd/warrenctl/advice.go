@@ -1,28 +1,31 @@
 package main
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 )
 
-// formCluster helps scripts of compose files, which call stop_app, join_cluster and start_app.
-const formCluster = "To form a cluster in a compose file, list all nodes in rabbitmq.conf: " +
-	"cluster_formation.classic_config.nodes.1 = rabbit@HOST and so on, with one RABBITMQ_ERLANG_COOKIE."
-
-// advice lists commands of RabbitMQ's tools without a counterpart, and what to use instead.
-var advice = []struct{ names, instead string }{
-	{"stop_app,start_app", "a node is its process: stop it ('warrenctl stop', or what runs it) and start it again with 'warren serve'. " + formCluster},
+// appAdvice is for warrenctl only: under RabbitMQ's names, see appCommands.
+var appAdvice = []alternative{
+	{"stop_app,start_app", "a node is its process: stop it ('warrenctl stop', or what runs it) and start it again with 'warren serve'."},
 	{"reset,force_reset", "stop the node, run 'warren reset --data-dir DIR' and start it with --join: it comes back as a new node, " +
 		"and the leader removes the old one."},
-	{"join_cluster", "start a node with an empty data directory and --join HOST:7900 of any member: it joins by itself. " + formCluster},
+	{"join_cluster", "start a node with an empty data directory and --join HOST:7900 of any member: it joins by itself."},
+}
+
+type alternative struct{ names, instead string }
+
+// advice lists commands of RabbitMQ's tools without a counterpart, and what to use instead.
+var advice = []alternative{
 	{"force_boot,force_standalone_khepri_boot", "if a majority of the nodes is lost for good, stop the others and run 'warren recover' " +
 		"on one of them: it becomes a new cluster with all its data. See \"Majority lost\" in docs/runbooks.md."},
 	{"update_cluster_nodes,rename_cluster_node,change_cluster_node_type", "nodes are known by an id in their data directory, and may come back with another name or address by themselves."},
 	{"rotate_logs", "the log goes to the standard error: journald, the container's runtime or a tool like logrotate keeps and rotates it."},
 	{"set_vm_memory_high_watermark,set_disk_free_limit", "change memory_high_watermark or disk_free_limit in the file of settings and run 'warrenctl reload': they hold after a restart too."},
 	{"log_tail,log_tail_stream,log_location", "the log goes to the standard error: 'journalctl -fu warren' or 'docker logs -f' shows it."},
-	{"eval,eval_file,exec,remote_shell", "there is no Erlang in this broker. 'warrenctl observer' and /api/debug/pprof look into a node."},
+	{"eval_file,exec,remote_shell", "there is no Erlang in this broker. 'warrenctl observer' and /api/debug/pprof look into a node."},
 	{"erlang_version,erlang_cookie_hash,erlang_cookie_sources,command_line_arguments,os_env,schema_info,code_path", "there is no Erlang in this broker. " +
 		"'warrenctl environment' shows the settings of a node, 'warrenctl server_version' its version."},
 	{"stream_status", "every stream is on every node: 'warrenctl cluster_status' shows the nodes, 'warrenctl list_queues' the streams."},
@@ -44,7 +47,11 @@ var advice = []struct{ names, instead string }{
 // adviceCommands returns hidden commands that fail with this advice.
 func (o *options) adviceCommands() []*cobra.Command {
 	var all []*cobra.Command
-	for _, a := range advice {
+	list := advice
+	if !o.isRabbitMQ() {
+		list = slices.Concat(appAdvice, advice)
+	}
+	for _, a := range list {
 		for _, name := range strings.Split(a.names, ",") {
 			all = append(all, &cobra.Command{
 				Use: name, Short: "Not here: " + a.instead, Hidden: true, DisableFlagParsing: true,

@@ -31,11 +31,11 @@ const hintRunning = "Is the node running? 'warren serve' starts one; --node URL 
 // unix:///var/lib/warren/operator.sock.
 const socketScheme = "unix://"
 
-// localSocket returns the socket of the node on this machine, or "". It needs no user and no
+// localSocket returns a socket of the node on this machine, or "". It needs no user and no
 // password, so only root and the node's own user can open it.
-func localSocket() string {
+func localSocket(name string) string {
 	for _, dir := range []string{os.Getenv("WARREN_DATA_DIR"), "/var/lib/warren", rabbitmq.DataDir(os.LookupEnv)} {
-		path := filepath.Join(dir, "operator.sock")
+		path := filepath.Join(dir, name)
 		if info, err := os.Stat(path); dir != "" && err == nil && info.Mode()&os.ModeSocket != 0 {
 			return socketScheme + path
 		}
@@ -47,7 +47,7 @@ func localSocket() string {
 func isThisHost(node string) bool {
 	name, host, ok := strings.Cut(node, "@")
 	own, err := os.Hostname()
-	return ok && !strings.ContainsAny(name, ":/") && (host == "localhost" || err == nil && host == own)
+	return ok && !strings.ContainsAny(name, ":/") && (host == "localhost" || err == nil && host == own || node == rabbitmq.NodeName(os.LookupEnv))
 }
 
 // label returns how operators know a node: by --node, or by its name if its socket was used.

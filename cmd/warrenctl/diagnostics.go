@@ -21,6 +21,7 @@ func (o *options) diagnosticCommands() []*cobra.Command {
 	return []*cobra.Command{
 		o.listenersCommand(), o.alarmsCommand(), o.memoryCommand(), o.metadataStoreCommand(), o.quorumStatusCommand(),
 		o.unresponsiveCommand(), o.environmentCommand(), o.healthCheckCommand("node_health_check"), o.healthCheckCommand("check_if_node_is_mirror_sync_critical"), o.versionCommand(), o.serverVersionCommand(),
+		o.healthCheckCommand("await_online_synchronized_mirror"), // the preStop hook of RabbitMQ's cluster operator
 		o.runningCommand("is_running", true), o.runningCommand("is_booting", false),
 		o.attemptsCommand(), o.resetAttemptsCommand(),
 	}

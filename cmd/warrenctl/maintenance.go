@@ -116,11 +116,9 @@ func (o *options) awaitQuorumCommand() *cobra.Command {
 		Long: `Wait until the cluster can lose a node, given by name or id, without losing its majority. Run it
 before you drain or stop the node. Nodes that are catching up or drained do not count. After --timeout
 seconds (default 120) it exits with 75.`,
-		Args: cobra.MaximumNArgs(1),
+		Args:   cobra.MaximumNArgs(1),
+		PreRun: o.defaultTimeout(awaitQuorumTime),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if !cmd.Flags().Changed("timeout") {
-				o.timeout = awaitQuorumTime
-			}
 			ctx, cancel := o.deadline(cmd.Context())
 			defer cancel()
 			node, _, err := o.target(ctx, args)

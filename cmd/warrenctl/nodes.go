@@ -109,20 +109,28 @@ and exits. If a supervisor restarts it, such as systemd or docker, stop it there
 		if len(o.nodes) != 1 {
 			return usageError("%d nodes are named by --node or WARRENCTL_NODES: name the one to stop", len(o.nodes))
 		}
-		node, err := o.nodeName(ctx)
-		if err != nil {
+		if err := o.requestStop(ctx); err != nil || noWait {
 			return err
-		}
-		o.banner("Shutting down Warren node %s ...", node)
-		if err := o.tell(ctx, http.MethodPost, path("nodes", node, "stop"), nil); err != nil {
-			return err
-		}
-		if noWait {
-			return nil
 		}
 		return o.untilGone(ctx, o.nodes[0])
 	})
 	return cmd
+}
+
+func (o *options) requestStop(ctx context.Context) error {
+	if o.isRabbitMQ() && o.useControlSocket(ctx) { // it also answers after stop_app
+		o.banner("Shutting down the Warren node of this machine ...")
+		if _, _, err := o.try(ctx, o.nodes[0], http.MethodPost, "/stop", nil, nil); err != nil && ctx.Err() != nil {
+			return timeError(ctx, o.timeout, o.nodes[0])
+		}
+		return nil // the process may end before it answers
+	}
+	node, err := o.nodeName(ctx)
+	if err != nil {
+		return err
+	}
+	o.banner("Shutting down Warren node %s ...", node)
+	return o.tell(ctx, http.MethodPost, path("nodes", node, "stop"), nil)
 }
 
 // untilGone waits until a node's address refuses connections.

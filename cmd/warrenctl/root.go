@@ -59,6 +59,7 @@ var version string
 type options struct {
 	program  string // the name under which it was called: warrenctl, or one of RabbitMQ's
 	nodes    []string
+	remote   bool // a node is named, and not by a name of this machine
 	user     string
 	password string
 	vhost    string
@@ -164,6 +165,8 @@ Commands, columns and output are those of rabbitmqctl where both have them.`,
 	root.AddCommand(o.diagnosticCommands()...)
 	root.AddCommand(o.featureCommands()...)
 	root.AddCommand(o.lifeCommands()...)
+	root.AddCommand(o.appCommands()...)
+	root.AddCommand(o.awaitNodesCommand(), o.evalCommand())
 	root.AddCommand(o.adviceCommands()...)
 	o.completeNames(root)
 	group(root)
@@ -174,8 +177,9 @@ Commands, columns and output are those of rabbitmqctl where both have them.`,
 func (o *options) check() error {
 	own := ""
 	if o.user == "" && os.Getenv("WARRENCTL_USER") == "" {
-		own = localSocket()
+		own = localSocket("operator.sock")
 	}
+	named := len(o.nodes) > 0 || os.Getenv("WARRENCTL_NODES")+os.Getenv("WARREN_NODES") != ""
 	if len(o.nodes) == 0 {
 		list := cmp.Or(os.Getenv("WARRENCTL_NODES"), os.Getenv("WARREN_NODES"), own, defaultNode)
 		o.nodes = strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })
@@ -187,6 +191,7 @@ func (o *options) check() error {
 		return usageError("timeout must be more than 0 seconds and at most %d, not %v", maxTimeout, o.timeout)
 	}
 	for i, n := range o.nodes {
+		o.remote = o.remote || named && !isThisHost(n)
 		if own != "" && o.isRabbitMQ() && isThisHost(n) {
 			n = own
 		}
@@ -257,7 +262,7 @@ func (o *options) command(use, short string, args cobra.PositionalArgs, f func(c
 var commandGroups = []struct{ title, names string }{
 	{"Queues and messages", "list_queues list_exchanges list_bindings list_consumers delete_queue purge_queue browse move route *_delayed"},
 	{"Clients", "list_connections list_mqtt_connections list_channels close_*"},
-	{"Cluster", "status cluster_status leader observer *leadership drain revive await_* *_member forget_* reload stop shutdown environment set_cluster_name reset_cluster_time listeners *_log_level"},
+	{"Cluster", "status cluster_status leader observer *leadership drain revive await_* *_member forget_* *_app *reset join_cluster reload stop shutdown environment set_cluster_name reset_cluster_time listeners *_log_level"},
 	{"Backup and definitions", "backup *_definitions"},
 	{"Users and permissions", "*user *users *_password *_permissions *_user_* *_attempt_*"},
 	{"Vhosts, policies and parameters", "*vhost *vhosts *_vhost_* *_policy *_policies *_parameter *_parameters"},

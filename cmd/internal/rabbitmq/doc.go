@@ -24,19 +24,36 @@ func Markdown() string {
 		case r.effect == "" && r.key != erlangArguments:
 			unneeded.add(name, "not needed")
 		case r.effect != "":
-			values := "none"
-			if r.same != "" {
-				values = "`" + strings.Join(strings.Fields(r.same), "`, `") + "`"
-			}
-			limited.add(name, values+" | "+r.effect)
+			limited.add(name, supported(r.same)+" | "+r.effect)
+		}
+	}
+	var honoured, warned table
+	for _, v := range bitnamiVariables {
+		switch {
+		case v.official != "":
+			honoured.add(envPrefix+v.name, "`"+envPrefix+v.official+"`")
+		case v.key != "":
+			honoured.add(envPrefix+v.name, "`"+v.key+"`")
+		default:
+			warned.add(envPrefix+v.name, supported(v.same)+" | "+v.effect)
 		}
 	}
 	return strings.NewReplacer(
+		"{{bitnami}}\n", honoured.String(),
+		"{{bitnami warnings}}\n", warned.String(),
 		"{{settings}}\n", settings.String(),
 		"{{unneeded}}\n", unneeded.String(),
 		"{{limited}}\n", limited.String(),
 		"{{plugins}}\n", plugins.String(),
 	).Replace(page)
+}
+
+// supported formats the values of rule.same.
+func supported(same string) string {
+	if same == "" {
+		return "none"
+	}
+	return "`" + strings.Join(strings.Fields(same), "`, `") + "`"
 }
 
 // A table has a row for each outcome, which begins with all keys that have it.

@@ -11,7 +11,7 @@ import (
 var plugins = []string{
 	"rabbitmq_auth_mechanism_ssl", "rabbitmq_consistent_hash_exchange", "rabbitmq_delayed_message_exchange", "rabbitmq_event_exchange",
 	"rabbitmq_management", "rabbitmq_management_agent", "rabbitmq_message_deduplication", "rabbitmq_mqtt", "rabbitmq_peer_discovery_common",
-	"rabbitmq_peer_discovery_dns", "rabbitmq_prometheus", "rabbitmq_random_exchange", "rabbitmq_recent_history_exchange",
+	"rabbitmq_peer_discovery_dns", "rabbitmq_peer_discovery_k8s", "rabbitmq_prometheus", "rabbitmq_random_exchange", "rabbitmq_recent_history_exchange",
 	"rabbitmq_shovel", "rabbitmq_shovel_management", "rabbitmq_shovel_prometheus", "rabbitmq_web_dispatch", "rabbitmq_web_mqtt",
 }
 
@@ -27,7 +27,7 @@ func MissingPlugins(names []string) []string {
 func enabledPlugins(dir string, env Lookup) []string {
 	name, ok := env("RABBITMQ_ENABLED_PLUGINS_FILE")
 	if !ok {
-		name = filepath.Join(dir, "enabled_plugins")
+		name = append(bitnamiFiles("enabled_plugins"), filepath.Join(dir, "enabled_plugins"))[0]
 	}
 	text, err := os.ReadFile(name)
 	if err != nil {

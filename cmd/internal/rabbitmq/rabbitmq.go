@@ -26,6 +26,8 @@ type Lookup func(name string) (value string, set bool)
 type Config struct {
 	Settings map[string]Value // by the name of Warren's flag, without dashes
 	Notes    Notes
+	// SeedPeers are set for a node that forms a cluster alone, unless one of them has a cluster.
+	SeedPeers []string
 }
 
 // Notes name the keys, variables and plugins that were not translated.
@@ -63,12 +65,21 @@ const (
 // missing file is an error only if a variable names it. Variables win over files, advanced.config
 // over rabbitmq.conf, and later files of conf.d over earlier ones.
 func Read(dir string, env Lookup) (Config, error) {
-	t := &translation{env: env, settings: map[string]Value{}}
+	env = withBitnami(env)
+	t := &translation{env: env, settings: map[string]Value{}, kept: map[string]string{}}
 	entries, err := t.files(dir)
 	if err != nil {
 		return Config{}, err
 	}
-	entries = slices.Concat(tlsVariables(env), entries, t.arguments())
+	bitnami, err := t.bitnami()
+	if err != nil {
+		return Config{}, err
+	}
+	if isBitnami(env) {
+		const origin = "default of Bitnami's image"
+		t.settings["default-user"], t.settings["default-pass"] = Value{bitnamiUser, origin}, Value{bitnamiPassword, origin}
+	}
+	entries = slices.Concat(tlsVariables(env), entries, bitnami, t.arguments())
 	for _, e := range entries {
 		if err := t.key(e); err != nil {
 			return Config{}, fmt.Errorf("%s: %s = %s: %w", e.origin, e.key, e.value, err)
@@ -80,8 +91,10 @@ func Read(dir string, env Lookup) (Config, error) {
 	for _, name := range MissingPlugins(enabledPlugins(dir, env)) {
 		t.miss("plugin "+name, "")
 	}
-	t.finish()
-	return Config{Settings: t.settings, Notes: t.notes()}, nil
+	if err := t.finish(); err != nil {
+		return Config{}, err
+	}
+	return Config{Settings: t.settings, Notes: t.notes(), SeedPeers: t.seedPeers}, nil
 }
 
 // An entry is one key of a configuration file.
@@ -116,6 +129,7 @@ func (t *translation) files(dir string) ([]entry, error) {
 	if err != nil || named && len(names) == 0 {
 		return nil, fmt.Errorf("RABBITMQ_CONFIG_FILES: no file matches %s", parts)
 	}
+	names = append(names, bitnamiFiles("rabbitmq.conf", "custom.conf", "advanced.config")...)
 	advanced, named := t.env("RABBITMQ_ADVANCED_CONFIG_FILE")
 	advanced = withExtension(cmp.Or(advanced, filepath.Join(dir, "advanced")), ".config")
 	if _, err := os.Stat(advanced); err == nil || named {

@@ -1,6 +1,7 @@
 package rabbitmq
 
 import (
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -28,6 +29,8 @@ func read(t *testing.T, files, env map[string]string) (Config, error) {
 		return strings.ReplaceAll(v, "DIR", dir), ok
 	})
 }
+
+const k8s = "cluster_formation.peer_discovery_backend = rabbit_peer_discovery_k8s\n"
 
 func TestRead(t *testing.T) {
 	tests := map[string]struct {
@@ -95,6 +98,59 @@ func TestRead(t *testing.T) {
 			},
 			unneeded: []string{"cluster_partition_handling"},
 		},
+		"RabbitMQ's cluster operator": {
+			files: map[string]string{
+				"conf.d/10-operatorDefaults.conf": k8s + `
+					cluster_formation.k8s.host = kubernetes.default
+					cluster_formation.target_cluster_size_hint = 2
+					total_memory_available_override_value = 1000000000
+					prometheus.ssl.port = 15691`,
+				"enabled_plugins": "[rabbitmq_peer_discovery_k8s,rabbitmq_prometheus,rabbitmq_management].",
+				".erlang.cookie":  "cookie",
+			},
+			env: map[string]string{"RABBITMQ_NODENAME": "rabbit@mq-1-0.nodes.ns", "HOME": "DIR"},
+			want: map[string]string{
+				"join": "mq-1-0.nodes.ns:7900,mq-1-1.nodes.ns:7900", "expect": "2", "cluster-advertise": "mq-1-0.nodes.ns:7900",
+				"cluster-secret": secretOf("cookie"), "memory-high-watermark": "600000000",
+			},
+			unneeded: []string{"cluster_formation.k8s.host"},
+			missing:  map[string]string{noMetricsTLS: "prometheus.ssl.port"},
+		},
+		"a pod in a cluster of unknown size": {
+			files: map[string]string{"rabbitmq.conf": k8s + "cluster_formation.k8s.ordinal_start = 1"},
+			env:   map[string]string{"RABBITMQ_NODENAME": "rabbit@mq-7"},
+			want:  map[string]string{"join": "mq-1:7900,mq-2:7900,mq-3:7900", "cluster-advertise": "mq-7:7900"},
+		},
+		"memory with a unit": {
+			files: map[string]string{"rabbitmq.conf": "total_memory_available_override_value = 2GiB\nvm_memory_high_watermark.relative = 0.5"},
+			want:  map[string]string{"memory-high-watermark": "1073741824"},
+		},
+		"Bitnami": {
+			files: map[string]string{"rabbitmq.conf": "default_pass = CHANGEME", "password": "secret\n"},
+			env: map[string]string{
+				"RABBITMQ_PASSWORD_FILE": "DIR/password", "RABBITMQ_VHOST": "shop", "RABBITMQ_ERL_COOKIE": "cookie",
+				"RABBITMQ_NODE_NAME": "rabbit@queue", "RABBITMQ_NODE_TYPE": "queue-disc", "RABBITMQ_CLUSTER_NODE_NAME": "rabbit@stats",
+				"RABBITMQ_NODE_PORT_NUMBER": "5673", "RABBITMQ_MANAGER_PORT_NUMBER": "8080", "RABBITMQ_DISK_FREE_ABSOLUTE_LIMIT": "1GB",
+				"RABBITMQ_LOAD_DEFINITIONS": "yes", "RABBITMQ_SECURE_PASSWORD": "yes", "RABBITMQ_FORCE_BOOT": "no",
+				"RABBITMQ_SSL_CERT_FILE": "/c.pem", "RABBITMQ_SSL_FAIL_IF_NO_PEER_CERT": "no", "RABBITMQ_NODE_SSL_PORT_NUMBER": "5674",
+			},
+			want: map[string]string{
+				"default-user": "user", "default-pass": "secret", "default-vhost": "shop", "cluster-secret": secretOf("cookie"),
+				"join": "stats:7900", "cluster-advertise": "queue:7900", "amqp-addr": ":5673", "http-addr": ":8080", "disk-free-limit": "1GB",
+				"load-definitions": "/app/load_definition.json", "tls-cert": "/c.pem", "tls-fail-if-no-peer-cert": "false", "amqps-addr": ":5674",
+			},
+		},
+		"Bitnami's variables without effect": {
+			env: map[string]string{
+				"RABBITMQ_USERNAME": "a", "RABBITMQ_DEFAULT_USER": "b", "RABBITMQ_CLUSTER_NODE_NAME": "rabbit@stats", "RABBITMQ_ENABLE_LDAP": "yes",
+				"RABBITMQ_PLUGINS": "rabbitmq_management, rabbitmq_stomp", "RABBITMQ_DEFINITIONS_FILE": "/d.json", "RABBITMQ_NODE_SSL_PORT_NUMBER": "1",
+			},
+			want: map[string]string{"default-user": "user", "default-pass": "bitnami"}, // package settings reads RABBITMQ_DEFAULT_USER
+			missing: map[string]string{
+				overridden: "RABBITMQ_USERNAME", notJoining: "RABBITMQ_CLUSTER_NODE_NAME", noBackends: "RABBITMQ_ENABLE_LDAP",
+				noSTOMP: "plugin rabbitmq_stomp", notLoading: "RABBITMQ_DEFINITIONS_FILE", needsTLS: "RABBITMQ_NODE_SSL_PORT_NUMBER",
+			},
+		},
 		"advanced.config": {
 			files: map[string]string{"advanced.config": `%% Erlang terms
 				[{rabbit, [
@@ -158,9 +214,9 @@ func TestRead(t *testing.T) {
 			},
 		},
 		"arguments of the Erlang VM": {
-			env: map[string]string{"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": "+P 100 -rabbit log_levels [{connection,error},{default,error}] " +
+			env: map[string]string{"RABBITMQ_NODENAME": "rabbit@mq", "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": "+P 100 -rabbit log_levels [{connection,error},{default,error}] " +
 				`disk_free_limit 2147483648 consumer_timeout 3600000 -rabbitmq_management path_prefix "/mq" -kernel x 1 -setcookie topsecret`},
-			want:     map[string]string{"disk-free-limit": "2147483648", "consumer-timeout": "3600000ms", "cluster-secret": secretOf("topsecret"), "http-path-prefix": "/mq"},
+			want:     map[string]string{"disk-free-limit": "2147483648", "consumer-timeout": "3600000ms", "cluster-secret": secretOf("topsecret"), "cluster-advertise": "mq:7900", "http-path-prefix": "/mq"},
 			unneeded: []string{"argument -kernel", "log_levels.connection", "log_levels.default"},
 		},
 		"certificates by variables": {
@@ -212,6 +268,32 @@ func TestRead(t *testing.T) {
 				t.Errorf("missing %q, want %q", missing, test.missing)
 			}
 		})
+	}
+}
+
+func TestSeedPod(t *testing.T) {
+	c, err := read(t, map[string]string{"rabbitmq.conf": k8s}, map[string]string{"RABBITMQ_NODENAME": "rabbit@mq-0.s"})
+	if err != nil || c.Settings["join"].Text != "" || !slices.Equal(c.SeedPeers, []string{"mq-1.s:7900", "mq-2.s:7900"}) {
+		t.Errorf("join %q, peers %q, %v", c.Settings["join"].Text, c.SeedPeers, err)
+	}
+	if _, err := read(t, map[string]string{"rabbitmq.conf": k8s}, map[string]string{"RABBITMQ_NODENAME": "rabbit@10.0.0.1"}); err == nil {
+		t.Error("a node that cannot find its peers would serve alone")
+	}
+}
+
+func TestBitnamiVolume(t *testing.T) {
+	defer func(before string) { bitnamiVolume = before }(bitnamiVolume)
+	bitnamiVolume = t.TempDir()
+	conf := filepath.Join(bitnamiVolume, "rabbitmq", "conf")
+	if err := errors.Join(os.MkdirAll(conf, 0o700), os.WriteFile(filepath.Join(conf, "custom.conf"), []byte("heartbeat = 9"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	c, err := read(t, nil, nil)
+	if err != nil || c.Settings["data-dir"].Text != bitnamiVolume+"/rabbitmq/mnesia/warren" || c.Settings["heartbeat"].Text != "9s" {
+		t.Errorf("%v, %v", c.Settings, err)
+	}
+	if user, password := DefaultLogin(func(string) (string, bool) { return "", false }); user != "user" || password != "bitnami" {
+		t.Errorf("tools log in as %s:%s", user, password)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"net"
 	"os"
 	"path/filepath"
@@ -17,10 +18,12 @@ import (
 
 // A translation collects settings while the keys are read.
 type translation struct {
-	env      Lookup
-	settings map[string]Value
-	missed   []missed
-	nodes    []string // of cluster_formation.classic_config
+	env       Lookup
+	settings  map[string]Value
+	missed    []missed
+	nodes     []string          // of cluster_formation.classic_config
+	kept      map[string]string // values that finish needs, by key
+	seedPeers []string
 }
 
 // A rule translates a key. The key may end in "*", which matches any text.
@@ -44,7 +47,7 @@ const (
 	oneWebPath   = "MQTT over WebSockets is at /ws"
 	noStreams    = "the stream protocol is not supported: nothing listens on port 5552; AMQP 0-9-1 clients can use streams"
 	noBackends   = "only the broker's own users can log in, not those of LDAP, HTTP or OAuth 2"
-	noDiscovery  = "nodes find each other only by classic_config or dns: this node does not join others"
+	noDiscovery  = "nodes find each other only by classic_config, dns or k8s: this node does not join others"
 	noUsers      = "only default_user is created: import the others with load_definitions, or use rabbitmqctl add_user"
 	noNewVHosts  = "new vhosts get no limits and policies: use rabbitmqctl set_vhost_limits and set_policy, or load_definitions"
 	noPassword   = "private keys with a password cannot be read: store tls-key without one"
@@ -52,6 +55,7 @@ const (
 	onlyFiles    = "definitions are imported from a file, not from a URL"
 	ownRights    = "default_user is an administrator with all permissions in default_vhost"
 	oneCert      = "all listeners share the certificate of ssl_options"
+	noMetricsTLS = "the metrics port has no TLS: scrape /metrics on the HTTPS port of the management API"
 	oldTLS       = "clients need TLS 1.2 or newer"
 	unknownKey   = "unknown keys and plugins have no effect"
 )
@@ -99,6 +103,7 @@ var rules = []rule{
 	{key: "management.oauth*", effect: noBackends},
 	{key: "prometheus.tcp.port", flag: "metrics-addr", apply: port("metrics-addr")},
 	{key: "prometheus.tcp.ip", flag: "metrics-addr", apply: host("metrics-addr", metricsPort)},
+	{key: "prometheus.ssl.*", effect: noMetricsTLS},
 	{key: "prometheus.*"},
 	{key: "management_agent.*"},
 
@@ -135,6 +140,7 @@ var rules = []rule{
 
 	{key: "vm_memory_high_watermark.relative", flag: "memory-high-watermark"},
 	{key: "vm_memory_high_watermark.absolute", flag: "memory-high-watermark", convert: size},
+	{key: memoryKey, flag: "memory-high-watermark", apply: keep},
 	{key: "vm_memory_*"},
 	{key: "disk_free_limit.absolute", flag: "disk-free-limit", convert: size},
 	{key: "disk_free_limit.relative", flag: "disk-free-limit", convert: partOfMemory},
@@ -148,9 +154,13 @@ var rules = []rule{
 	{key: "log_levels*"},
 
 	{key: "cluster_name", flag: "cluster-name"},
-	{key: "cluster_formation.peer_discovery_backend", same: "classic_config rabbit_peer_discovery_classic_config dns rabbit_peer_discovery_dns", effect: noDiscovery},
+	{key: backendKey, same: "classic_config rabbit_peer_discovery_classic_config dns rabbit_peer_discovery_dns " + k8sBackends, effect: noDiscovery},
+	{key: seedNodeKey, flag: "join", apply: keep},
+	{key: ordinalStartKey, flag: "join", apply: keep},
 	{key: "cluster_formation.classic_config.nodes.*", flag: "join", apply: func(t *translation, _ string, e entry) error {
-		t.nodes = append(t.nodes, e.value)
+		if !slices.Contains(t.nodes, e.value) {
+			t.nodes = append(t.nodes, e.value)
+		}
 		return nil
 	}},
 	{key: "cluster_formation.dns.hostname", flag: "join", convert: func(name string) (string, error) { return net.JoinHostPort(name, clusterPort), nil }},
@@ -236,9 +246,15 @@ func (t *translation) key(e entry) error {
 	case r.flag != "":
 		return t.set(r, e)
 	case r.same == "*" || slices.Contains(strings.Fields(r.same), e.value):
-		return nil
+		return keep(t, part, e)
 	}
 	t.miss(e.key, "")
+	return nil
+}
+
+// keep saves a value for finish.
+func keep(t *translation, _ string, e entry) error {
+	t.kept[e.key] = e.value
 	return nil
 }
 
@@ -527,12 +543,12 @@ func (t *translation) variables() error {
 }
 
 // tlsVariables are the entries that RabbitMQ's image once made of variables: with a certificate,
-// the listener without TLS is closed.
+// the listener without TLS is closed. Bitnami's image keeps it.
 func tlsVariables(env Lookup) []entry {
 	var all []entry
 	add := func(variable, key string) {
 		if value, _ := env(variable); value != "" {
-			all = append(all, entry{key, value, variable})
+			all = append(all, entry{key, boolean(value), variable})
 		}
 	}
 	for _, v := range []struct{ variable, options string }{{"RABBITMQ_SSL_", "ssl_options."}, {"RABBITMQ_MANAGEMENT_SSL_", "management.ssl."}} {
@@ -541,7 +557,10 @@ func tlsVariables(env Lookup) []entry {
 		}
 	}
 	if cert, _ := env("RABBITMQ_SSL_CERTFILE"); cert != "" {
-		all = append(all, entry{"listeners.ssl.default", amqpsPort, "RABBITMQ_SSL_CERTFILE"}, entry{"listeners.tcp", "none", "RABBITMQ_SSL_CERTFILE"})
+		all = append(all, entry{"listeners.ssl.default", amqpsPort, "RABBITMQ_SSL_CERTFILE"})
+		if !isBitnami(env) {
+			all = append(all, entry{"listeners.tcp", "none", "RABBITMQ_SSL_CERTFILE"})
+		}
 	}
 	if cert, _ := env("RABBITMQ_MANAGEMENT_SSL_CERTFILE"); cert != "" {
 		all = append(all, entry{"management.ssl.port", httpsPort, "RABBITMQ_MANAGEMENT_SSL_CERTFILE"})
@@ -574,6 +593,10 @@ func (t *translation) arguments() []entry {
 // DefaultLogin returns the login that RabbitMQ's image gives the first user by variables; empty
 // where none is set.
 func DefaultLogin(env Lookup) (user, password string) {
+	env = withBitnami(env)
+	if isBitnami(env) {
+		user, password = bitnamiUser, bitnamiPassword
+	}
 	read := func(name string) string {
 		if text, _ := env(name); text != "" {
 			return text
@@ -582,7 +605,13 @@ func DefaultLogin(env Lookup) (user, password string) {
 		text, _ := fileContent(file) // unreadable: as if it was not set
 		return text
 	}
-	return read("RABBITMQ_DEFAULT_USER"), read("RABBITMQ_DEFAULT_PASS")
+	return cmp.Or(read("RABBITMQ_DEFAULT_USER"), user), cmp.Or(read("RABBITMQ_DEFAULT_PASS"), password)
+}
+
+// NodeName returns the name that variables give the node, or "".
+func NodeName(env Lookup) string {
+	name, _ := withBitnami(env)("RABBITMQ_NODENAME")
+	return name
 }
 
 func fileContent(name string) (string, error) {
@@ -596,14 +625,50 @@ func fileContent(name string) (string, error) {
 func DataDir(env Lookup) string {
 	dir, _ := env("RABBITMQ_MNESIA_DIR")
 	base, _ := env("RABBITMQ_MNESIA_BASE")
-	return filepath.Join(cmp.Or(dir, base, "/var/lib/rabbitmq/mnesia"), "warren")
+	// The image has no /bitnami, so a volume is mounted there or below. A node never leaves its data.
+	volume := filepath.Join(bitnamiVolume, "rabbitmq", "mnesia")
+	if !exists(bitnamiVolume) || !exists(filepath.Join(volume, "warren")) && exists(filepath.Join(defaultBase, "warren")) {
+		volume = ""
+	}
+	return filepath.Join(cmp.Or(dir, base, volume, defaultBase), "warren")
+}
+
+const defaultBase = "/var/lib/rabbitmq/mnesia"
+
+// memoryKey replaces the memory of which a relative watermark is a part.
+const memoryKey = "total_memory_available_override_value"
+
+// defaultWatermark is the same in RabbitMQ and in Warren.
+const defaultWatermark = "0.6"
+
+// overrideMemory makes a relative watermark absolute if the configuration states the memory.
+func (t *translation) overrideMemory() error {
+	part, err := strconv.ParseFloat(cmp.Or(t.settings["memory-high-watermark"].Text, defaultWatermark), 64)
+	if t.kept[memoryKey] == "" || err != nil || part > 1 {
+		return nil
+	}
+	text, err := size(t.kept[memoryKey])
+	number := strings.TrimRight(text, "kKMGTiB")
+	memory, perr := strconv.ParseFloat(number, 64)
+	if err != nil || perr != nil {
+		return fmt.Errorf("%s must be a size, like 2GB", memoryKey)
+	}
+	if unit := strings.ToUpper(text[len(number):]); unit != "" {
+		base := 1000.0
+		if strings.Contains(unit, "I") {
+			base = 1024
+		}
+		memory *= math.Pow(base, float64(1+strings.Index("KMGT", unit[:1])))
+	}
+	t.settings["memory-high-watermark"] = Value{strconv.FormatFloat(part*memory, 'f', 0, 64), memoryKey}
+	return nil
 }
 
 // cookieFile is where RabbitMQ's image expects the Erlang cookie.
 const cookieFile = "/var/lib/rabbitmq/.erlang.cookie"
 
 // finish sets what depends on several keys.
-func (t *translation) finish() {
+func (t *translation) finish() error {
 	t.settings["data-dir"] = Value{DataDir(t.env), "RABBITMQ_MNESIA_DIR"}
 	name, set := t.settings["node-name"]
 	if !set {
@@ -629,12 +694,18 @@ func (t *translation) finish() {
 		t.settings["join"] = Value{strings.Join(join, ","), origin}
 		t.settings["expect"] = Value{strconv.Itoa(len(nodes)), origin}
 	}
-	if _, joins := t.settings["join"]; joins && host != "localhost" {
-		t.settings["cluster-advertise"] = Value{net.JoinHostPort(host, clusterPort), name.Origin}
+	if err := t.discoverPods(host); err != nil {
+		return err
 	}
-	if _, set := t.settings["cluster-secret"]; !set {
-		if cookie, err := fileContent(cookieFile); err == nil && cookie != "" {
-			t.settings["cluster-secret"] = Value{secretOf(cookie), cookieFile}
+	home, _ := t.env("HOME")
+	for _, file := range []string{cookieFile, filepath.Join(cmp.Or(home, "/"), filepath.Base(cookieFile))} {
+		if cookie, _ := fileContent(file); cookie != "" && t.settings["cluster-secret"].Text == "" { // unreadable: no cookie
+			t.settings["cluster-secret"] = Value{secretOf(cookie), file}
 		}
 	}
+	// With a cookie, other nodes may join later. They need the name, which outlives the IP address.
+	if (t.settings["join"].Text != "" || t.settings["cluster-secret"].Text != "") && host != "localhost" {
+		t.settings["cluster-advertise"] = Value{net.JoinHostPort(host, clusterPort), name.Origin}
+	}
+	return t.overrideMemory()
 }

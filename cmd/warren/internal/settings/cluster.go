@@ -33,6 +33,18 @@ func (v *Values) ListenCluster(secret bool) (string, error) {
 	return net.JoinHostPort(host, port), nil
 }
 
+// fitAdvertise adapts the address that follows from a RabbitMQ node's name to cluster-addr, which
+// RabbitMQ's configuration does not know.
+func (v *Values) fitAdvertise() {
+	name, _, _ := net.SplitHostPort(v.ClusterAdvertise) // both were checked when they were read
+	host, port, _ := net.SplitHostPort(v.ClusterAddr)
+	if port == "0" || host != "" && !net.ParseIP(host).IsUnspecified() {
+		v.ClusterAdvertise = ""
+	} else {
+		v.ClusterAdvertise = net.JoinHostPort(name, port)
+	}
+}
+
 func isLoopback(host string) bool {
 	ip := net.ParseIP(host)
 	return host == "localhost" || ip != nil && ip.IsLoopback()

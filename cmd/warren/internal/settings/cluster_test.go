@@ -38,3 +38,12 @@ func TestListenCluster(t *testing.T) {
 		})
 	}
 }
+
+func TestFitAdvertise(t *testing.T) {
+	for listen, want := range map[string]string{":7900": "mq:7900", "0.0.0.0:8000": "mq:8000", "10.0.0.1:7900": "", ":0": ""} {
+		v := Values{ClusterAddr: listen, ClusterAdvertise: "mq:7900"}
+		if v.fitAdvertise(); v.ClusterAdvertise != want {
+			t.Errorf("on %s the node advertises %q, want %q", listen, v.ClusterAdvertise, want)
+		}
+	}
+}

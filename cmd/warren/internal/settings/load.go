@@ -71,12 +71,15 @@ func loadValues(flags *pflag.FlagSet, env Lookup) (Values, error) {
 	if err != nil {
 		return Values{}, err
 	}
-	v := Values{RabbitMQ: file.notes}
+	v := Values{AsRabbitMQ: file.rabbitMQ.Settings != nil, RabbitMQ: file.rabbitMQ.Notes, SeedPeers: file.rabbitMQ.SeedPeers}
 	for _, s := range table {
 		text, origin := s.choose(flags, env, file)
 		if err := s.set(&v, text); err != nil {
 			return Values{}, fmt.Errorf("%s: %s%w", origin, s.shown(text), err)
 		}
+	}
+	if v.ClusterAdvertise != "" && v.ClusterAdvertise == file.rabbitMQ.Settings["cluster-advertise"].Text {
+		v.fitAdvertise()
 	}
 	return v, v.check()
 }
@@ -91,8 +94,8 @@ func (s *Setting) shown(text string) string {
 
 // files has the content of the files.
 type files struct {
-	values map[*Setting]rabbitmq.Value
-	notes  rabbitmq.Notes
+	values   map[*Setting]rabbitmq.Value
+	rabbitMQ rabbitmq.Config
 }
 
 func loadFiles(flags *pflag.FlagSet, env Lookup) (files, error) {
@@ -107,7 +110,7 @@ func loadFiles(flags *pflag.FlagSet, env Lookup) (files, error) {
 				all.values[s] = v
 			}
 		}
-		all.notes = c.Notes
+		all.rabbitMQ = c
 	}
 	name := source(flags, env, ConfigFlag, ConfigEnv)
 	if name == "" {

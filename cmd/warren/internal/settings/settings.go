@@ -21,7 +21,9 @@ type Values struct {
 	DataDir  string
 	NodeName string
 
-	RabbitMQ rabbitmq.Notes // the untranslated part of the configuration that RabbitMQFlag names
+	AsRabbitMQ bool           // RabbitMQFlag names a configuration
+	RabbitMQ   rabbitmq.Notes // its untranslated part
+	SeedPeers  []string       // see rabbitmq.Config
 
 	AMQPAddr         string
 	HTTPAddr         string
