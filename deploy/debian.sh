@@ -10,4 +10,5 @@ root=$(mktemp -d)
 trap 'rm -rf "$root"' EXIT
 mirror=$(awk '/^URIs:/ {print $2; exit}' /etc/apt/sources.list.d/*.sources 2>/dev/null || true)
 debootstrap --variant=minbase "$(. /etc/os-release && echo "$VERSION_CODENAME")" "$root" ${mirror:+"$mirror"} >&2
-tar -C "$root" --exclude=./var/cache --exclude=./var/lib/apt/lists -c . | docker import - warren-debian
+echo 'Acquire::Languages "none";' >"$root/etc/apt/apt.conf.d/no-languages"
+tar -C "$root" --exclude='*.deb' --exclude='./var/lib/apt/lists/*_*' -c . | docker import - warren-debian
