@@ -48,6 +48,7 @@ type Cluster struct {
 	leaders   *leaderWatch
 	elections *elections
 	losses    *lossWatch
+	reporter  *reporter
 	retention *retention
 
 	transferring chan struct{} // has a value during a transfer of leadership
@@ -132,7 +133,7 @@ func (c *Cluster) open() (err error) {
 	}, c.state, c.members)
 
 	c.transport = transport.New(transport.Config{
-		ID: c.cfg.ID, Context: c.ctx, Dial: c.members.Dial, Log: c.store.Log, Raft: raftView{c}, Logger: newRaftLog(c.log),
+		ID: c.cfg.ID, Context: c.ctx, Dial: c.members.Dial, Log: c.store.Log, Raft: raftView{c}, Logger: c.newRaftLog(),
 		Shorten: c.cfg.Shorten,
 	})
 	undo = append(undo, c.transport.Close)
@@ -140,6 +141,7 @@ func (c *Cluster) open() (err error) {
 	c.leaders = newLeaderWatch(c)
 	c.elections = newElections(c)
 	c.losses = &lossWatch{c: c}
+	c.reporter = newReporter(c)
 	c.retention = newRetention(c)
 	c.store.Log.Lead(raftView{c}.Leads, c.transport.Written)
 	c.submitter = newSubmitter(c)
@@ -168,10 +170,10 @@ func (c *Cluster) open() (err error) {
 	c.wg.Go(func() { c.cfg.Pulse.Run(c.ctx) })
 	c.wg.Go(c.retention.run)
 	c.wg.Go(func() { c.judge.Run(c.ctx, c.cfg.Pulse.Every(0).C) })
-	for _, run := range []func(){c.leaders.run, c.leaders.announce, c.elections.run, c.losses.run, c.steward, c.watchDisk} {
+	for _, run := range []func(){c.leaders.run, c.leaders.announce, c.elections.run, c.losses.run, c.reporter.run, c.steward, c.watchDisk} {
 		c.wg.Go(run)
 	}
-	c.log.Info("cluster node started", "id", c.cfg.ID, "addr", c.Addr(), "cluster", c.ID(), "process", c.state.Process())
+	c.log.Debug("cluster node started", "id", c.cfg.ID, "addr", c.Addr(), "cluster", c.ID(), "process", c.state.Process())
 	return nil
 }
 
@@ -274,7 +276,7 @@ func (c *Cluster) raftConfig() *raft.Config {
 	conf.TrailingLogs = math.MaxUint64         // retention truncates the log
 	conf.SnapshotInterval = 10_000 * time.Hour // never: the owner calls Snapshot
 	conf.SnapshotThreshold = 1 << 62
-	conf.Logger = newRaftLog(c.log)
+	conf.Logger = c.newRaftLog()
 	conf.NoLegacyTelemetry = true
 	return conf
 }

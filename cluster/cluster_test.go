@@ -362,7 +362,7 @@ func TestRemovedNodeIsLeftAlone(t *testing.T) {
 	leader := ct.WaitLeader(t, nodes...)
 	gone, other := ct.Followers(nodes, leader)[0], ct.Followers(nodes, leader)[1]
 	gone.Kill()
-	ct.Eventually(t, "a line about the lost node", inside.has("node is lost", gone.Config.ID))
+	ct.Eventually(t, "a line about the lost node", inside.has("node lost", "peer="+gone.Config.ID))
 	wiped := gone.Config
 	wiped.ID, wiped.DataDir, wiped.SnapshotStore = "wiped", "", nil
 	wiped.Network = net.Host(gone.Addr()[:len(gone.Addr())-len(":7900")])
@@ -378,10 +378,10 @@ func TestRemovedNodeIsLeftAlone(t *testing.T) {
 		return outside.count(refused) == before
 	})
 
-	before := inside.count("node is lost")
+	before := inside.count("node lost")
 	ct.Eventually(t, "another leader", func() bool { return leader.TransferLeadership(t.Context(), other.Config.ID) == nil })
 	ct.Eventually(t, "OnLost for the removed node", func() bool { return slices.Contains(other.Lost(), gone.Config.ID) })
-	if now := inside.count("node is lost"); now != before {
+	if now := inside.count("node lost"); now != before {
 		t.Errorf("%d more lines say that a node is lost", now-before)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"warren/cluster/events"
 	"warren/cluster/members"
 	"warren/cluster/pulse"
 	"warren/cluster/store"
@@ -122,6 +123,8 @@ type Config struct {
 	// leader, while this remains true. logEnd is an index of the log: later entries may come from a
 	// process that has returned. OnLost may block.
 	OnLost func(nodeID string, logEnd uint64)
+	// OnEvent gets what this node sees happen to the cluster, in order. It must not block. May be nil.
+	OnEvent func(events.Event)
 	// Registered returns the ids of the nodes that the state machine knows. The leader reports them
 	// as lost if they are not members. If it is nil, the leader reports no removed node.
 	Registered func() []string

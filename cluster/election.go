@@ -214,7 +214,7 @@ func (e *elections) look(v *vacancy) (wait time.Duration) {
 	}
 	v.runs = false
 	e.stood.Add(1)
-	c.log.Warn("no leader, starting an election", "former", s.leader.ID, "gone", s.quiet == forever, "term", s.term, "rank", rank)
+	c.log.Info("starting an election", "previous", c.NameOf(s.leader.ID), "gone", s.quiet == forever, "term", s.term, "rank", rank)
 	if err := c.transport.Stand(c.raftNow(), term, c.cfg.Timing.Heartbeat); err != nil {
 		c.log.Warn("cannot start an election", "error", err)
 	}

@@ -69,7 +69,7 @@ func (c *Cluster) onTransfer(ctx context.Context, _ string, payload []byte) ([]b
 		return nil, err
 	}
 	if !c.isVoter(to) {
-		return nil, fmt.Errorf("%w: %s does not vote", ErrNoSuchNode, c.nameOf(to))
+		return nil, fmt.Errorf("%w: %s does not vote", ErrNoSuchNode, c.NameOf(to))
 	}
 	return nil, c.handTo(ctx, to)
 }
@@ -124,7 +124,7 @@ func (c *Cluster) handTo(ctx context.Context, voters ...string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s has not taken over yet: %w", c.nameOf(successor), ctx.Err())
+	return fmt.Errorf("%s has not taken over yet: %w", c.NameOf(successor), ctx.Err())
 }
 
 // chooseSuccessor returns the first voter that is willing to lead, and lags by less than a
@@ -172,7 +172,7 @@ func (c *Cluster) askCatchUp(ctx context.Context, id string, req catchUp) error 
 		err = ErrLagging
 	}
 	if err != nil {
-		return fmt.Errorf("%w (%s)", err, c.nameOf(id))
+		return fmt.Errorf("%w (%s)", err, c.NameOf(id))
 	}
 	return nil
 }
@@ -188,7 +188,7 @@ func (c *Cluster) onCatchUp(ctx context.Context, from string, payload []byte) ([
 		case c.drained.Load():
 			return nil, ErrDrained
 		case p.Term > req.Term:
-			return nil, fmt.Errorf("%w: %s no longer leads", ErrNoLeader, c.nameOf(from))
+			return nil, fmt.Errorf("%w: %s no longer leads", ErrNoLeader, c.NameOf(from))
 		case p.LastTerm < req.Term || p.LastIndex < req.Index || c.diskHangs(time.Now()):
 		case req.Stand:
 			return nil, c.transport.Stand(c.raftNow(), req.Term, c.cfg.Timing.Heartbeat)

@@ -94,14 +94,10 @@ func (w *leaderWatch) look(r *raft.Raft) {
 	w.now, w.process = l, w.c.judge.View(l.ID).Process
 	w.untold = append(w.untold, l)
 	w.mu.Unlock()
-	if l.Known {
-		w.c.log.Info("leader", "leader", l.ID, "term", l.Term, "self", l.Self)
-	} else {
-		w.c.log.Info("no leader", "term", l.Term)
-	}
 	w.c.transport.Forget()
 	w.c.proposals.leaderChanged(l)
 	w.c.wake()
+	w.c.reporter.leaderChanged()
 	select {
 	case w.arrived <- struct{}{}:
 	default:

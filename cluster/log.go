@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"strings"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -17,10 +18,11 @@ import (
 type raftLog struct {
 	hclog.Logger // for methods that Raft does not call
 	to           *slog.Logger
+	name         func(id string) string
 }
 
-func newRaftLog(l *slog.Logger) hclog.Logger {
-	return &raftLog{hclog.NewNullLogger(), l.With("part", "raft")}
+func (c *Cluster) newRaftLog() hclog.Logger {
+	return &raftLog{hclog.NewNullLogger(), c.log.With("part", "raft"), c.NameOf}
 }
 
 func slogLevel(l hclog.Level) slog.Level {
@@ -36,25 +38,16 @@ func slogLevel(l hclog.Level) slog.Level {
 	}
 }
 
-// ordinary are messages that hashicorp/raft logs as errors or warnings, many times a second, while
-// a node is away or a commit notice overtakes an entry. This package itself logs what an operator
-// must know.
-var ordinary = map[string]bool{
-	"failed to heartbeat to":                                   true,
-	"failed to appendEntries to":                               true,
-	"failed to pipeline appendEntries":                         true,
-	"failed to start pipeline replication to":                  true,
-	"failed to make requestVote RPC":                           true,
-	"failed to decode incoming command":                        true,
-	"failed to flush response":                                 true,
-	"failed to get previous log":                               true,
-	"appendEntries rejected, sending older logs":               true,
-	"rejecting pre-vote request since we have a leader":        true,
-	"rejecting vote request since we have a leader":            true,
-	"no known peers, aborting election":                        true,
-	"Election timeout reached, restarting election":            true,
-	"peer has newer term, stopping replication":                true,
-	"unable to get address for server, using fallback address": true,
+// ordinary are the beginnings of messages that hashicorp/raft logs as errors or warnings during an
+// election, while a node is away, or when a commit notice overtakes an entry. The reporter logs
+// what an operator must know of that.
+var ordinary = []string{
+	"failed to heartbeat to", "failed to appendEntries to", "failed to pipeline appendEntries", "failed to start pipeline replication to",
+	"failed to make requestVote RPC", "failed to contact", "failed to decode incoming command", "failed to flush response",
+	"unable to get address for server",
+	"failed to get previous log", "appendEntries rejected", "previous log term mis-match", "clearing log suffix", "skipping application of old log",
+	"heartbeat timeout reached", "Election timeout reached", "no known peers", "not part of stable configuration",
+	"rejecting pre-vote request", "rejecting vote request", "duplicate requestVote", "peer has newer term", "new leader elected",
 }
 
 // isOrdinary reports whether the arguments of a message have an error that passes by itself. A
@@ -69,15 +62,22 @@ func isOrdinary(args []any) bool {
 
 func (l *raftLog) Log(level hclog.Level, msg string, args ...any) {
 	at := slogLevel(level)
-	if ordinary[msg] || isOrdinary(args) {
+	if at > slog.LevelDebug && (isOrdinary(args) || slices.ContainsFunc(ordinary, func(s string) bool { return strings.HasPrefix(msg, s) })) {
 		at = slog.LevelDebug
 	}
 	if level == hclog.Off || !l.to.Enabled(context.Background(), at) {
 		return
 	}
 	for i, a := range args {
-		if f, ok := a.(hclog.Format); ok && len(f) > 0 {
-			args[i] = f[1:]
+		switch a := a.(type) {
+		case hclog.Format:
+			args[i] = a[min(1, len(a)):]
+		case raft.Server:
+			args[i] = l.name(string(a.ID))
+		case raft.ServerID:
+			args[i] = l.name(string(a))
+		case raft.ServerAddress: // the id too
+			args[i] = l.name(string(a))
 		}
 	}
 	l.to.Log(context.Background(), at, msg, args...)
@@ -89,4 +89,6 @@ func (l *raftLog) Info(msg string, args ...any)  { l.Log(hclog.Info, msg, args..
 func (l *raftLog) Warn(msg string, args ...any)  { l.Log(hclog.Warn, msg, args...) }
 func (l *raftLog) Error(msg string, args ...any) { l.Log(hclog.Error, msg, args...) }
 
-func (l *raftLog) With(args ...any) hclog.Logger { return &raftLog{l.Logger, l.to.With(args...)} }
+func (l *raftLog) With(args ...any) hclog.Logger {
+	return &raftLog{l.Logger, l.to.With(args...), l.name}
+}

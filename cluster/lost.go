@@ -77,9 +77,6 @@ func (d *lossWatch) check(now time.Time, told map[string]time.Time) {
 		return
 	}
 	for id, logEnd := range due {
-		if _, member := d.c.server(id); member && told[id].IsZero() {
-			d.c.log.Warn("node is lost", "lost", id, "name", d.c.nameOf(id))
-		}
 		if d.c.cfg.OnLost != nil {
 			d.c.cfg.OnLost(id, logEnd)
 		}

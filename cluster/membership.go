@@ -82,20 +82,15 @@ func (c *Cluster) named(idOrName string) (ids []string) {
 		if id == idOrName {
 			return []string{id}
 		}
-		if c.nameOf(id) == idOrName {
+		if c.NameOf(id) == idOrName {
 			ids = append(ids, id)
 		}
 	}
 	return ids
 }
 
-// nameOf returns the name of a node, or its id if no name is known.
-func (c *Cluster) nameOf(id string) string {
-	if n, _ := c.members.Node(id); n.Name != "" {
-		return n.Name
-	}
-	return id
-}
+// NameOf returns the name of a node, or its id if no name is known.
+func (c *Cluster) NameOf(id string) string { return c.members.Name(id) }
 
 // belongs is called when package formation has decided which cluster this node belongs to.
 func (c *Cluster) belongs() {
@@ -155,7 +150,7 @@ func firstConfiguration(founders []string) (conf raft.Configuration) {
 }
 
 // onJoin adds a node to the configuration, without a vote at first.
-func (c *Cluster) onJoin(ctx context.Context, from string, payload []byte) ([]byte, error) {
+func (c *Cluster) onJoin(ctx context.Context, _ string, payload []byte) ([]byte, error) {
 	id := string(payload)
 	if err := checkID(id); err != nil {
 		return nil, err
@@ -167,7 +162,6 @@ func (c *Cluster) onJoin(ctx context.Context, from string, payload []byte) ([]by
 		if conf.has(id) {
 			return change{}, nil
 		}
-		c.log.Info("node joins", "joining", id, "asked_by", from)
 		return change{id, nonVoter}, nil
 	})
 }
@@ -232,7 +226,6 @@ func (c *Cluster) onRemove(ctx context.Context, _ string, payload []byte) ([]byt
 		}
 		return []byte(id), nil
 	}
-	c.log.Info("node removed", "removed", id, "name", c.nameOf(id))
 	return nil, nil
 }
 

@@ -274,7 +274,7 @@ func TestReplaceSilentNode(t *testing.T) {
 		second := newcomer(t, net, "second", old.Config.Name, ip(8))
 		ct.Eventually(t, "the transfer", func() bool { return nodes[0].TransferLeadership(t.Context(), nodes[1].Config.ID) == nil })
 		wantMembers(t, nodes[0], nodes[1], second)
-		ct.Eventually(t, "a line in the log", log.has("removed a silent node", "removed="+old.Config.ID, "replacement=second"))
+		ct.Eventually(t, "a line in the log", log.has("removed a silent node", "old_id="+old.Config.ID, "new_id=second"))
 		net.Heal()
 		wantRemoved(t, old)
 	})

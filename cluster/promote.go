@@ -66,7 +66,7 @@ func (c *Cluster) promote(ctx context.Context, servers []raft.Server) {
 		if s.Suffrage == raft.Voter || !c.members.Linked(id) {
 			continue
 		}
-		if len(c.Voters()) >= c.cfg.MaxVoters && len(c.namesakes(id, c.nameOf(id))) == 0 {
+		if len(c.Voters()) >= c.cfg.MaxVoters && len(c.namesakes(id, c.NameOf(id))) == 0 {
 			continue
 		}
 		intro, ok := c.askIntroduction(ctx, id)
@@ -81,9 +81,9 @@ func (c *Cluster) promote(ctx context.Context, servers []raft.Server) {
 			return ch, nil
 		})
 		if err != nil {
-			c.log.Warn("cannot make a node a voter", "voter", id, "error", err)
+			c.log.Warn("cannot make a node a voter", "peer", intro.Name, "error", err)
 		} else if ch.id != "" {
-			c.log.Info("node became a voter", "voter", id, "name", intro.Name)
+			c.log.Info("node became a voter", "peer", intro.Name)
 			return
 		}
 	}
@@ -118,7 +118,7 @@ func (c *Cluster) onDescribe(_ context.Context, _ string, id []byte) ([]byte, er
 // namesakes returns the members with a name, except one.
 func (c *Cluster) namesakes(except, name string) (ids []string) {
 	for _, s := range c.servers() {
-		if id := string(s.ID); id != except && c.nameOf(id) == name {
+		if id := string(s.ID); id != except && c.NameOf(id) == name {
 			ids = append(ids, id)
 		}
 	}
@@ -149,11 +149,11 @@ func (c *Cluster) removeReplaced(ctx context.Context, id string, intro introduct
 			return ch, nil
 		})
 		if err != nil {
-			c.log.Warn("cannot remove a replaced node", "name", intro.Name, "replaced", o, "error", err)
+			c.log.Warn("cannot remove a replaced node", "peer", intro.Name, "old_id", o, "error", err)
 			return false
 		}
 		if ch.id != "" {
-			c.log.Warn("removed a silent node: a new node of the same name replaces it", "name", intro.Name, "removed", o, "replacement", id)
+			c.log.Warn("removed a silent node: a new node of the same name replaces it", "peer", intro.Name, "old_id", o, "new_id", id)
 		}
 	}
 	return true

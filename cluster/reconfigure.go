@@ -35,7 +35,7 @@ func (c *Cluster) configured(index uint64, conf raft.Configuration) {
 	maps.DeleteFunc(next.removed, func(_ string, at time.Time) bool { return time.Since(at) >= nameReuse })
 	for _, s := range old.servers {
 		if id := string(s.ID); !next.has(id) {
-			next.removed[id], next.removed[c.nameOf(id)] = time.Now(), time.Now()
+			next.removed[id], next.removed[c.NameOf(id)] = time.Now(), time.Now()
 		}
 	}
 	c.applied.Store(next)
@@ -195,7 +195,7 @@ func (c *Cluster) checkMajority(ctx context.Context, conf *configuration, ch cha
 	for range all {
 		a := <-answers
 		if ready[a.id] = a.problem == ""; !ready[a.id] && a.id != ch.id {
-			problems = append(problems, c.nameOf(a.id)+" "+a.problem)
+			problems = append(problems, c.NameOf(a.id)+" "+a.problem)
 		}
 		if isMajority(before) && isMajority(after) {
 			return nil

@@ -68,7 +68,7 @@ func (c *Cluster) shutdown(ctx context.Context, polite bool) error {
 	if !c.bounded(func() { closing = errors.Join(c.raftNow().Shutdown().Error(), c.store.Close()) }) {
 		return errors.Join(err, errStuck)
 	}
-	c.log.Info("cluster node stopped")
+	c.log.Debug("cluster node stopped")
 	return errors.Join(err, closing)
 }
 

@@ -124,7 +124,7 @@ func (c *Cluster) leaveSlowDisk(term uint64, latency time.Duration, stalled bool
 	for _, id := range faster {
 		wg.Go(func() {
 			if _, err := c.members.Call(ctx, id, methodStandIn, strconv.AppendUint(nil, term, 10)); err != nil {
-				c.log.Info("another node refused to take over from this node's stalled disk", "asked", id, "error", err)
+				c.log.Info("another node refused to take over from this node's stalled disk", "peer", c.NameOf(id), "error", err)
 			}
 		})
 	}

@@ -87,10 +87,13 @@ func (c *Cluster) missing() string {
 	case s.leader.Self && !c.hasMajority():
 		return "a majority: " + c.describeVoters()
 	case s.leader.Known && s.quiet >= c.cfg.Timing.Heartbeat:
-		return "a leader: " + c.nameOf(s.leader.ID) + " is silent"
+		return "a leader: " + c.NameOf(s.leader.ID) + " is silent"
 	}
 	return ""
 }
+
+// HasLeader reports whether this node leads a majority, or hears from a leader.
+func (c *Cluster) HasLeader() bool { return c.Leader().Known && c.missing() == "" }
 
 // recoverAdvice points to the way out of a cluster without a leader.
 const recoverAdvice = "if a majority is lost for good, see 'warren recover --help'"

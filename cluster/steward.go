@@ -142,7 +142,7 @@ func (c *Cluster) inSight() (ids []string) {
 func (s *steward) cutOff(leader string) (waits string) {
 	c := s.c
 	if problem := c.members.Problem(leader); problem != "" && c.judge.View(leader).Unanswered >= cutOffLong {
-		return fmt.Sprintf("a connection to the leader %s: %s", c.nameOf(leader), problem)
+		return fmt.Sprintf("a connection to the leader %s: %s", c.NameOf(leader), problem)
 	}
 	return ""
 }
@@ -166,9 +166,10 @@ func (s *steward) withoutLeader(ctx context.Context, servers []raft.Server) (wai
 	}
 	waits = "a leader: " + c.describeVoters()
 	for _, server := range servers {
+		// The problem of a node that has just restarted is out of date.
 		id := string(server.ID)
-		if problem := c.members.Problem(id); problem != "" {
-			waits += fmt.Sprintf("; %s: %s", c.nameOf(id), problem)
+		if problem, v := c.members.Problem(id), c.judge.View(id); problem != "" && max(v.Unanswered, v.Unheard) >= cutOffLong {
+			waits += fmt.Sprintf("; %s: %s", c.NameOf(id), problem)
 		}
 	}
 	if answer, voters := c.answering(); answer <= voters/2 {

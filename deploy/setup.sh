@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Makes sure that the machine has what "make test-all" needs: docker, a browser, HAProxy and the
-# clients of other languages. It installs what is missing on Debian or Ubuntu as root. Elsewhere it
-# says what to install, and fails only in CI: tests skip what they lack.
+# Makes sure that the machine has what "make test-all" needs: docker, a browser, HAProxy, promtool
+# and the clients of other languages. It installs what is missing on Debian or Ubuntu as root.
+# Elsewhere it says what to install, and fails only in CI: tests skip what they lack.
 set -euo pipefail
 
 missing=()
@@ -41,6 +41,7 @@ need curl have curl
 need e2fsprogs have mkfs.ext4
 need systemd have systemd-analyze
 need haproxy have haproxy
+need prometheus have promtool
 need default-jdk-headless javac -version
 need librabbitmq-client-java test -e /usr/share/java/amqp-client.jar
 need php-cli have php

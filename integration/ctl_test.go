@@ -158,6 +158,7 @@ func TestVerbs(t *testing.T) {
 	has(run("metadata_store_status"), "leader", "follower")
 	run("list_node_auth_attempt_stats --by-source")
 	run("reset_node_auth_attempt_metrics")
+	has(run("list_cluster_events"), " in term ")
 	has(run("list_feature_flags"), "quorum_queue\tenabled")
 	run("enable_feature_flag all")
 	run("list_deprecated_features")

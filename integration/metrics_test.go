@@ -86,7 +86,7 @@ func TestDashboards(t *testing.T) {
 		}
 	}
 	name := regexp.MustCompile(`\b(?:rabbitmq|warren)_[a-z0-9_]+`)
-	labels := []string{"rabbitmq_cluster", "rabbitmq_node"}
+	labels := []string{"rabbitmq_cluster", "rabbitmq_cluster_permanent_id", "rabbitmq_node"}
 	for _, file := range []string{"grafana/warren.json", "prometheus/alerts.yml"} {
 		text, err := os.ReadFile(filepath.Join(harness.ModuleRoot(), "deploy", file))
 		must(t, err)

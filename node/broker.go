@@ -96,6 +96,7 @@ func (b broker) Cluster(context.Context) status.Cluster {
 		AppliedIndex:  stats.AppliedIndex,
 		LastIndex:     stats.LastLogIndex,
 		SnapshotIndex: stats.SnapshotIndex,
+		HasLeader:     b.cluster.HasLeader(),
 		Waiting:       stats.Waiting,
 		Warnings:      append(b.cluster.Warnings(), b.suspectWarnings()...),
 		Members:       []status.Member{},

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"warren/cluster"
+	"warren/cluster/events"
 	"warren/cluster/members"
 	"warren/node/alarm"
 	"warren/node/calls"
@@ -26,10 +27,12 @@ const callDirect = "direct"
 // The other calls between nodes.
 const (
 	callAlarms          calls.Method[alarmReport, alarm.Report]            = "alarms" // answer: the other node's
+	callAnnounce        calls.Method[events.Event, calls.None]             = "announce"
 	callAttempts        calls.Method[attemptsQuery, []status.Attempts]     = "auth-attempts"
 	callCloseConnection calls.Method[closeRequest, int]                    = "close-connection" // answer: how many
 	callDrain           calls.Method[drainRequest, int]                    = "drain"            // answer: closed connections
-	callHashes          calls.Method[divergence.Report, divergence.Report] = "hashes"           // answer: the other node's
+	callEvents          calls.Method[calls.None, []events.Event]           = "events"
+	callHashes          calls.Method[divergence.Report, divergence.Report] = "hashes" // answer: the other node's
 	callHistory         calls.Method[statistics.Query, statistics.Answer]  = "history"
 	callLogEnd          calls.Method[[]string, uint64]                     = "log-end" // see reads.answer
 	callLogLevel        calls.Method[string, calls.None]                   = "log-level"
@@ -51,9 +54,11 @@ func (n *Node) handlers() calls.Handlers {
 	callAlarms.Handle(all, func(_ context.Context, r alarmReport) (alarm.Report, error) {
 		return n.alarms.Answer(r.Node, r.Report), nil
 	})
+	callAnnounce.Handle(all, n.answerAnnounce)
 	callAttempts.Handle(all, n.answerAttempts)
 	callCloseConnection.Handle(all, n.answerClose)
 	callDrain.Handle(all, n.drain)
+	callEvents.Handle(all, func(context.Context, calls.None) ([]events.Event, error) { return n.journal.Events(), nil })
 	callHashes.Handle(all, func(_ context.Context, r divergence.Report) (divergence.Report, error) {
 		return n.detector.Answer(r), nil
 	})
@@ -208,7 +213,7 @@ const statsTimeout = 2 * time.Second
 func (b broker) History(ctx context.Context, q statistics.Query) map[string]statistics.Answer {
 	ctx, cancel := context.WithTimeout(ctx, statsTimeout)
 	defer cancel()
-	return callHistory.AskAll(ctx, b.cluster, b.log, q)
+	return callHistory.AskEach(ctx, b.cluster, b.log, func(id string) (statistics.Query, bool) { return q, b.responsive(id) })
 }
 
 // NodeStats returns the present numbers of each node, by node id.

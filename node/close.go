@@ -47,6 +47,7 @@ func (n *Node) Close(ctx context.Context) error {
 	for _, p := range n.clientPorts {
 		p.Close()
 	}
+	n.announceStop(ctx)
 	// Leadership first: the other nodes continue while this one closes its clients.
 	if n.cluster.IsLeader() {
 		tctx, cancel := context.WithTimeout(ctx, closeTransfer)
@@ -68,6 +69,7 @@ func (n *Node) Close(ctx context.Context) error {
 	err := n.cluster.Shutdown(ctx)
 	n.closeHTTP()
 	n.work.Wait()
+	n.journal.Wait()
 	if err == nil {
 		n.closeCrashNote()
 	}
@@ -143,6 +145,7 @@ func (n *Node) abandon() {
 		}
 	}
 	n.work.Wait()
+	n.journal.Wait()
 }
 
 // wait waits for wg, at most for d.

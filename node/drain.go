@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"warren/cluster/events"
 	"warren/node/calls"
 )
 
@@ -65,6 +66,7 @@ func (n *Node) drain(ctx context.Context, r drainRequest) (closed int, err error
 		}
 	}
 	n.log.Warn("draining this node", "forced", r.Force)
+	n.announce(events.Drained, "")
 	n.setMaintenance(drained)
 	if err := n.updateListeners(); err != nil {
 		n.log.Warn("cannot refuse clients", "error", err)
@@ -123,6 +125,7 @@ func (n *Node) revive(context.Context, calls.None) (none calls.None, err error) 
 		return none, fmt.Errorf("the node stays drained: %w; free the port, or restart the node", err)
 	}
 	n.cluster.SetDrained(false)
+	n.announce(events.Revived, "")
 	n.log.Info("maintenance ended, serving clients")
 	return none, nil
 }

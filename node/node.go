@@ -19,6 +19,7 @@ import (
 	"github.com/google/uuid"
 
 	"warren/cluster"
+	"warren/cluster/events"
 	"warren/cluster/pulse"
 	"warren/cluster/vfs"
 	"warren/fsm"
@@ -79,12 +80,15 @@ type Node struct {
 	duties      *leader.Duties
 	shovels     *leader.Shovels
 	emitter     *observe.Emitter
+	journal     *events.Journal
 	reads       *reads
 	behind      *behind
 	detector    *divergence.Detector
 	diverged    atomic.Pointer[quarantine] // nil unless the node has diverged
 	progress    *progress
 	diskMonitor vfs.Monitor
+
+	announcements chan events.Event // for the journals of the other nodes
 
 	certs        *certs.Store // nil without TLS
 	gate         *listen.Gate
@@ -191,6 +195,7 @@ func newNode(cfg Config, id string, node uuid.UUID) *Node {
 	n.limits.Sockets = func() int { _, admitted := n.descriptors(); return admitted }
 	n.gate = n.newGate()
 	n.emitter = observe.NewEmitter(cfg.NodeName, n.log)
+	n.journal, n.announcements = events.Open(datadir.Events(cfg.DataDir), n.log), make(chan events.Event, 16)
 	n.reads = &reads{n: n}
 	n.behind = newBehind(n)
 	n.detector = divergence.NewDetector(id, n.log)
@@ -210,6 +215,7 @@ func newNode(cfg Config, id string, node uuid.UUID) *Node {
 // open starts the parts of the node, each after the parts that it needs.
 func (n *Node) open() (err error) {
 	ctx := n.running
+	go n.journal.Run(ctx) // not part of n.work: Close waits for it only briefly
 	// The listeners come first: a port in use is the most likely error, and there is nothing to
 	// undo yet. Clients are refused until the node can serve them.
 	if n.amqp, err = n.listenClients("amqp", n.cfg.AMQPAddr); err != nil {
@@ -234,6 +240,7 @@ func (n *Node) open() (err error) {
 		n.openDiverged(reason)
 		return nil
 	}
+	n.ownEvent(events.Started, "version "+n.cfg.Version)
 	// The state machine comes before the log that feeds it, and the proposer before the first entry,
 	// because it must see its own entries.
 	n.disk, err = msgstore.Open(msgstore.Config{
@@ -273,16 +280,19 @@ func (n *Node) open() (err error) {
 	n.spawn(func() { n.monitor.Run(ctx) })
 	n.spawn(func() { n.watchBuffers(ctx) })
 	n.spawn(func() { n.exchangeAlarms(ctx) })
+	n.spawn(func() { n.sendAnnouncements(ctx) })
 	n.spawn(func() { n.watchUsage(ctx) })
 	n.spawn(func() { n.shovels.Run(ctx, n.cluster) })
 	n.spawn(func() { n.emitter.Run(ctx, n.replica.View, n.emitterLane) })
 	if n.cfg.StatefulSet != nil {
 		n.spawn(func() { n.followSet(ctx) })
 	}
+	n.log.Info("node opened, not ready for clients yet", "id", n.id)
+	for _, l := range n.listeners() {
+		n.log.Info("listener", "protocol", l.Protocol, "addr", net.JoinHostPort(l.Address, strconv.Itoa(l.Port)))
+	}
 	// Clients last: they need an epoch.
 	n.spawn(func() { n.serveWhenOpened(ctx) })
-	n.log.Info("node opened, not ready for clients yet", "id", n.id, "version", n.cfg.Version,
-		"amqp", n.AMQPAddr(), "http", n.HTTPAddr(), "amqps", n.cfg.AMQPSAddr, "https", n.cfg.HTTPSAddr, "cluster", n.cluster.Addr(), "data", n.cfg.DataDir)
 	return nil
 }
 
@@ -381,6 +391,7 @@ func (n *Node) clusterConfig() cluster.Config {
 		OnLeader:       n.onLeader,
 		OnLed:          n.clock.Led,
 		OnLost:         n.onLost,
+		OnEvent:        n.journal.Add,
 		Registered:     n.registered,
 		OnFail:         n.onFail,
 		Logger:         n.cfg.Logger, // it adds the node's name itself

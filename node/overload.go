@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"warren/cluster"
+	"warren/cluster/events"
 	"warren/node/alarm"
 	"warren/node/status"
 )
@@ -30,9 +31,15 @@ func (n *Node) openAlarms() {
 func (n *Node) alarmsChanged(s alarm.State) {
 	before := n.alarms.Raise(s.Raised)
 	for _, one := range []alarm.Set{alarm.Memory, alarm.Disk} {
-		if (s.Raised^before)&one != 0 {
-			n.emitter.Alarm(one.Resources()[0], s.Raised&one != 0)
+		if (s.Raised^before)&one == 0 {
+			continue
 		}
+		resource, raised, kind := one.Resources()[0], s.Raised&one != 0, events.AlarmCleared
+		if raised {
+			kind = events.AlarmRaised
+		}
+		n.emitter.Alarm(resource, raised)
+		n.announce(kind, resource)
 	}
 }
 

@@ -244,6 +244,7 @@ func (s *sim) bury(name string, n *Node) {
 	}
 	_ = n.web.Close()
 	n.stop()
+	n.journal.Wait()
 	n.clients.Wait()
 	n.directs.Close()
 	n.proposer.Close()

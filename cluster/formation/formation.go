@@ -63,6 +63,16 @@ func New(cfg Config, state *State, nodes *members.Members) *Formation {
 	return &Formation{Config: cfg, state: state, nodes: nodes}
 }
 
+// names lists nodes by name.
+func (f *Formation) names(ids []string) string {
+	var names []string
+	for _, id := range ids {
+		names = append(names, f.nodes.Name(id))
+	}
+	slices.Sort(names)
+	return strings.Join(names, ", ")
+}
+
 // Handlers answer other nodes, also those without a cluster.
 func (f *Formation) Handlers() map[string]members.Handler {
 	return map[string]members.Handler{
@@ -114,7 +124,7 @@ func (f *Formation) Step(ctx context.Context) (waits string, founded bool) {
 	case len(fresh) < f.Expect:
 		return fmt.Sprintf("%d more nodes with --expect %d to form a cluster", f.Expect-len(fresh), f.Expect), false
 	case fresh[0] != f.Node:
-		return "node " + fresh[0] + " to found the cluster", false
+		return "node " + f.nodes.Name(fresh[0]) + " to found the cluster", false
 	}
 	return f.coordinate(ctx, fresh[:f.Expect])
 }
@@ -156,12 +166,12 @@ func (f *Formation) coordinate(ctx context.Context, nodes []string) (waits strin
 		f.Logger.Debug("cannot form a cluster yet", "error", err)
 		return "", false
 	}
-	f.Logger.Info("forming a cluster", "cluster", a.Cluster, "nodes", a.Nodes)
+	f.Logger.Debug("forming a cluster", "cluster", a.Cluster, "nodes", a.Nodes)
 	if _, err := f.askAll(ctx, a, methodPromise); err != nil {
 		f.abort(a)
 		// Another node may coordinate too, because it sees others: do not collide again.
 		pulse.Pause(ctx, mrand.N(f.Retry))
-		return "all of " + strings.Join(nodes, ", ") + " to promise themselves to a new cluster: " + err.Error(), false
+		return "all of " + f.names(nodes) + " to promise themselves to a new cluster: " + err.Error(), false
 	}
 	if !f.found(a) {
 		return "", false
@@ -222,7 +232,7 @@ func (f *Formation) found(a *attempt) bool {
 		f.Logger.Error("cannot form the cluster", "cluster", a.Cluster, "error", err)
 		return false
 	}
-	f.Logger.Info("cluster formed", "cluster", a.Cluster, "nodes", a.Nodes)
+	f.Logger.Info("cluster formed", "cluster", a.Cluster, "nodes", f.names(a.Nodes))
 	f.Belongs()
 	return true
 }
@@ -248,7 +258,7 @@ func (f *Formation) promise(from string, a *attempt) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	f.Logger.Info("agreed to form a cluster", "cluster", a.Cluster, "coordinator", a.Coordinator)
+	f.Logger.Debug("agreed to form a cluster", "cluster", a.Cluster, "coordinator", a.Coordinator)
 	f.Wake()
 	return "", nil
 }
@@ -270,7 +280,7 @@ func (f *Formation) fulfil(a *attempt) error {
 	if err != nil || !changed {
 		return err
 	}
-	f.Logger.Info("member of the new cluster", "cluster", a.Cluster, "nodes", a.Nodes)
+	f.Logger.Info("member of the new cluster", "cluster", a.Cluster, "nodes", f.names(a.Nodes))
 	f.Belongs()
 	return nil
 }
@@ -306,7 +316,7 @@ func (f *Formation) askOutcome(ctx context.Context, a *attempt) (waits string) {
 		f.release(a)
 		return ""
 	}
-	return "node " + a.Coordinator + ", which this node promised to found cluster " + a.Cluster + " with"
+	return "node " + f.nodes.Name(a.Coordinator) + ", which this node promised to found cluster " + a.Cluster + " with"
 }
 
 // outcomeTime limits how long a node that is down delays the others' answers.
@@ -323,7 +333,7 @@ func (f *Formation) release(a *attempt) {
 		f.Logger.Error("cannot withdraw from forming a cluster", "cluster", a.Cluster, "error", err)
 		return
 	}
-	f.Logger.Info("coordinator abandoned forming a cluster", "cluster", a.Cluster, "coordinator", a.Coordinator)
+	f.Logger.Info("coordinator abandoned forming a cluster", "cluster", a.Cluster, "coordinator", f.nodes.Name(a.Coordinator))
 	f.Wake()
 }
 

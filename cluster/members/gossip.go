@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"maps"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -62,7 +63,7 @@ func startGossip(m *Members) (*gossip, error) {
 	conf.Label = gossipLabel
 	conf.Transport = g
 	conf.Delegate, conf.Events = g, g
-	conf.Logger = newGossipLog(m.log)
+	conf.Logger = newGossipLog(m.log, m.Name)
 	conf.EnableCompression = false
 	conf.TCPTimeout = m.cfg.Dial
 	conf.GossipInterval = 500 * time.Millisecond // a stopping node waits no longer to say goodbye
@@ -216,7 +217,7 @@ func (g *gossip) note(n *memberlist.Node) {
 	}
 	said, err := decodeMeta(n.Meta)
 	if err != nil {
-		g.m.log.Warn("gossip: invalid message", "node", id, "error", err)
+		g.m.log.Warn("gossip: invalid message", "peer", g.m.Name(id), "error", err)
 		return
 	}
 	said.ID, said.Process = id, process
@@ -473,7 +474,8 @@ func decodeMeta(b []byte) (Node, error) {
 // gossipLog passes memberlist's lines, which begin with a level in brackets, on to slog. Many of
 // its errors only mean that a node has stopped, so each line goes one level down.
 type gossipLog struct {
-	to *slog.Logger
+	to   *slog.Logger
+	name func(id string) string
 	// The lock of the log.Logger guards these.
 	since time.Time
 	lines int // above debug, since then
@@ -482,8 +484,11 @@ type gossipLog struct {
 // maxGossipLines is how many lines a minute are logged above debug: any packet can cause one.
 const maxGossipLines = 60
 
-func newGossipLog(l *slog.Logger) *log.Logger {
-	return log.New(&gossipLog{to: l.With("part", "gossip")}, "", 0)
+// gossipNames matches the results of gossipName.
+var gossipNames = regexp.MustCompile(`[\w.@-]+#\d+`)
+
+func newGossipLog(l *slog.Logger, name func(id string) string) *log.Logger {
+	return log.New(&gossipLog{to: l.With("part", "gossip"), name: name}, "", 0)
 }
 
 func (l *gossipLog) Write(line []byte) (int, error) {
@@ -500,6 +505,9 @@ func (l *gossipLog) Write(line []byte) (int, error) {
 	for _, ordinary := range []string{
 		`unacceptable label ""`, // the peer closed the connection before it sent anything
 		"Decrypt packet failed", // comes with every packet; connections tell of a wrong secret, too
+		// A node is away or has restarted. Package cluster reports that once, and by name.
+		"Failed fallback TCP ping", "Push/Pull with", "Failed to send", "Failed to push local state", "Failed to read remote state",
+		"failed to receive", "Refuting a", "Got ping for unexpected node",
 	} {
 		if bytes.Contains(msg, []byte(ordinary)) {
 			level = slog.LevelDebug
@@ -513,6 +521,11 @@ func (l *gossipLog) Write(line []byte) (int, error) {
 			level = slog.LevelDebug
 		}
 	}
-	l.to.Log(context.Background(), level, string(msg))
+	if l.to.Enabled(context.Background(), level) {
+		l.to.Log(context.Background(), level, gossipNames.ReplaceAllStringFunc(string(msg), func(s string) string {
+			id, _, _ := splitGossipName(s)
+			return l.name(id)
+		}))
+	}
 	return len(line), nil
 }

@@ -274,7 +274,7 @@ func (l *link) serve(ctx context.Context, conn net.Conn, process uint64, cluster
 	close(broken)
 	wg.Wait()
 	if ctx.Err() == nil {
-		l.m.log.Debug("link lost", "node", l.id, "error", err)
+		l.m.log.Debug("link lost", "peer", l.m.Name(l.id), "error", err)
 	}
 
 	l.mu.Lock()

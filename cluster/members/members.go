@@ -4,6 +4,7 @@
 package members
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -144,6 +145,7 @@ func (m *Members) Start(s Service) (err error) {
 	}
 	m.mux = mux.New(m.listener, mux.Config{
 		Welcome: m.welcome, Secrets: secrets(m.cfg.Secrets), Timeout: m.cfg.Dial, Logger: m.log.With("part", "mux"), Handle: handle,
+		Name: m.Name,
 	})
 	m.wg.Go(m.seek)
 	if m.former != "" {
@@ -217,6 +219,12 @@ func (m *Members) Node(id string) (n Node, known bool) {
 		return m.self(), true
 	}
 	return m.book.get(id)
+}
+
+// Name returns the name of a node, or its id if no name is known.
+func (m *Members) Name(id string) string {
+	n, _ := m.Node(id)
+	return cmp.Or(n.Name, id)
 }
 
 // Seen returns the nodes that gossip has found alive, this one included.

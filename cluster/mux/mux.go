@@ -33,6 +33,8 @@ type Config struct {
 	// Timeout bounds the greeting.
 	Timeout time.Duration
 	Logger  *slog.Logger
+	// Name returns the name of a node for the log. May be nil.
+	Name func(id string) string
 }
 
 // Mux accepts the connections of a listener and passes each to the handler of its kind.
@@ -176,7 +178,11 @@ func (m *Mux) serve(conn *tracked) {
 	h, err := m.greet(conn)
 	m.greeted(conn)
 	if err != nil {
-		m.cfg.Logger.Log(context.Background(), m.level(h.Node, err), "connection refused", "remote", conn.RemoteAddr(), "node", h.Node, "kind", h.Kind, "error", err)
+		peer := h.Node
+		if m.cfg.Name != nil {
+			peer = m.cfg.Name(peer)
+		}
+		m.cfg.Logger.Log(context.Background(), m.level(h.Node, err), "connection refused", "remote", conn.RemoteAddr(), "peer", peer, "kind", h.Kind, "error", err)
 		_ = conn.Close()
 		return
 	}

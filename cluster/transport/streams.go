@@ -238,7 +238,7 @@ func (t *Transport) deliver(rpc raft.RPC) bool {
 		case <-time.After(readStall / 10):
 		}
 		if d := t.download.Load(); d != nil && d.stalled() {
-			t.cfg.Logger.Warn("aborting a snapshot because its sender is silent", "sender", d.sender)
+			t.cfg.Logger.Warn("aborting a snapshot because its sender is silent", "peer", raft.ServerID(d.sender))
 			t.streams.disconnect(d.sender)
 		}
 	}

@@ -68,6 +68,19 @@ func describeAlarms(alarms []alarm) []string {
 	return lines
 }
 
+var listClusterEvents = list{
+	name:    "list_cluster_events",
+	short:   "List elections, lost nodes, maintenance and alarms, the newest last",
+	path:    func(string) string { return path("cluster", "events") },
+	reverse: true,
+	banner:  func(o *options) { o.banner("Listing cluster events ...") },
+	columns: []column{
+		{name: "time", paths: []string{"timestamp"}, time: true}, col("severity"), col("kind"), col("node"), col("text"),
+		{name: "seen_by", paths: []string{"seen_by"}, atoms: true}, col("term"), col("previous_leader"), col("duration_ms"), col("detail"),
+	},
+	defaults: []string{"time", "text", "seen_by"},
+}
+
 func (o *options) clusterStatusCommand() *cobra.Command {
 	return o.command("cluster_status", "Show the nodes of the cluster, which ones run, and which one leads", cobra.NoArgs, func(ctx context.Context, _ []string) error {
 		return o.clusterStatus(ctx)

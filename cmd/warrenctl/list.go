@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,6 +19,7 @@ type column struct {
 	paths    []string
 	constant any  // the value where paths is empty
 	document bool // the value is shown as a JSON document
+	time     bool // the value is milliseconds since the Unix epoch
 	atoms    bool // the value is a list of words
 }
 
@@ -35,6 +37,7 @@ type list struct {
 	path        func(vhost string) string
 	inVHost     func(vhost string) string // instead of path, when a vhost is named; nil: path
 	ofVHost     bool                      // path answers for all vhosts: those of others than -p are left out
+	reverse     bool                      // list the items in the opposite order of the API
 	only        string                    // items without this column's value are left out; empty: none
 	banner      func(o *options)          // nil: none
 	columns     []column
@@ -46,7 +49,7 @@ func lists() []list {
 		listDelayed,
 		listExchanges, listBindings, listConsumers, listConnections, listMQTTConnections, listChannels, listVHosts,
 		listPolicies, listOperatorPolicies, listParameters, listGlobalParameters, shovelStatus,
-		listUsers, listPermissions, listTopicPermissions, listFeatureFlags,
+		listUsers, listPermissions, listTopicPermissions, listFeatureFlags, listClusterEvents,
 	}
 }
 
@@ -90,14 +93,24 @@ func (o *options) list(ctx context.Context, l *list, from string, columns []colu
 		asked = append(slices.Clip(asked), *only)
 	}
 	w := o.rows(columnNames(columns))
+	var held [][]any // of a reversed list
 	err := o.each(ctx, from+"?columns="+url.QueryEscape(fields(asked)), func(item map[string]any) error {
 		if l.ofVHost && item["vhost"] != o.vhost || only != nil && only.value(item) == nil {
+			return nil
+		}
+		if l.reverse {
+			held = append(held, values(columns, item))
 			return nil
 		}
 		return w.Row(values(columns, item))
 	})
 	if err != nil {
 		return noVHost(err, o.vhost)
+	}
+	for _, row := range slices.Backward(held) {
+		if err := w.Row(row); err != nil {
+			return err
+		}
 	}
 	return w.End()
 }
@@ -186,6 +199,10 @@ func (c *column) value(item map[string]any) any {
 		if v != nil && c.document {
 			b, _ := json.Marshal(v) // it came from JSON
 			return string(b)
+		}
+		if ms, ok := v.(json.Number); ok && c.time {
+			n, _ := ms.Int64() // the API sends whole numbers
+			return time.UnixMilli(n).Format("2006-01-02T15:04:05.000Z07:00")
 		}
 		if list, ok := v.([]any); ok && c.atoms {
 			return format.Words(list)

@@ -1,5 +1,21 @@
 # Alerts for Prometheus. Queues are told of by the leader only, so their sums are right over all nodes.
 groups:
+  # With a scrape interval of 15 s, these fire within a minute. An election takes less than a second.
+  - name: warren-leader
+    interval: 10s
+    rules:
+      - alert: WarrenNoLeader
+        expr: max by (rabbitmq_cluster, rabbitmq_cluster_permanent_id) (warren_cluster_has_leader * on (instance, job) group_left (rabbitmq_cluster, rabbitmq_cluster_permanent_id) rabbitmq_identity_info) == 0
+        for: 20s
+        labels: {severity: critical}
+        annotations:
+          summary: "Cluster {{ $labels.rabbitmq_cluster }} has no leader and confirms nothing: start the missing nodes, or see 'Majority lost' in docs/runbooks.md"
+      - alert: WarrenAllNodesDown
+        expr: absent(warren_cluster_has_leader)
+        for: 20s
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus reaches no Warren node"
   - name: warren
     rules:
       - alert: WarrenNodeDown
@@ -14,12 +30,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Voter {{ $labels.voter }} is down: start it, or run warrenctl forget_cluster_node {{ $labels.voter_id }}"
-      - alert: WarrenNoLeader
-        expr: sum(rabbitmq_queues) == 0 and sum(increase(rabbitmq_global_messages_received_total[5m])) == 0 and sum(rabbitmq_global_publishers) > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "No node leads while there are publishers: the cluster may have no quorum"
       - alert: WarrenNodeDiverged
         expr: warren_diverged == 1
         labels: {severity: critical}

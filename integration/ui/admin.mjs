@@ -154,3 +154,39 @@ export async function closeConnection() {
   await page.getByText("Connection closed.").waitFor();
   await page.getByRole("heading", { level: 1, name: "Connections" }).waitFor();
 }
+
+// tabs shares one login among the tabs of a browser. A logout, a new password and the time limit end
+// it in all of them.
+export async function tabs() {
+  const user = (password) => api(http, "PUT", ["users", "tabs"], { password, tags: "management" });
+  const inside = (tab) => tab.getByRole("navigation", { name: "Pages", exact: true }).waitFor();
+  const outside = async (...all) => {
+    for (const tab of all) {
+      await tab.getByLabel("Password").waitFor();
+      assert.equal(await tab.evaluate(() => sessionStorage.length + localStorage.length), 0, "nothing is left of the login");
+    }
+  };
+  await user("first");
+  const one = await open(browser, http);
+  await logIn(one, "tabs", "first");
+  const two = await one.context().newPage();
+  await two.goto(`http://${http}/#/queues`);
+  await two.getByRole("heading", { level: 1, name: "Queues" }).waitFor();
+
+  await two.locator("summary", { hasText: "tabs" }).click();
+  await two.getByRole("button", { name: "Log out" }).click();
+  await outside(one, two);
+
+  await logIn(one, "tabs", "first");
+  await inside(two);
+  await user("second");
+  await outside(one, two);
+
+  await logIn(two, "tabs", "second");
+  await inside(one);
+  await one.clock.setFixedTime(Date.now() + 9 * 3600e3);
+  await outside(one, two);
+  noFaults(one);
+  await one.context().close();
+  await api(http, "DELETE", ["users", "tabs"]);
+}

@@ -82,6 +82,9 @@ export async function killLeader() {
     const now = (await api(http, "GET", ["cluster"])).leader;
     return now && now !== leader && (await row(now).getByText("leader", { exact: true }).isVisible());
   });
+  const events = page.getByRole("table", { name: "Cluster events" });
+  await events.getByText(`${leader} is lost: its process has ended`).waitFor();
+  await events.getByText(`took over from ${leader}`).first().waitFor();
   await shot(page, "leader-killed");
   await visit(page, "queues/%2F/inbox/publish", "inbox");
   await page.getByText(`${leader} is unreachable.`).waitFor();

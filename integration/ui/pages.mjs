@@ -21,6 +21,7 @@ export const pages = [
   ["route", "Route preview"],
   ["cluster", "Cluster", true],
   ["cluster/n1", "n1", true],
+  ["events", "Cluster events"],
   ["admin/users", "Users"],
   ["admin/users/watcher", "watcher", true],
   ["admin/permissions", "Permissions"],

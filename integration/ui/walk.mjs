@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { accessible, api, eventually, fits, noFaults, shot, visit } from "./lib.mjs";
-import { administer, byTags, closeConnection, logins, renameCluster, shovels } from "./admin.mjs";
+import { administer, byTags, closeConnection, logins, renameCluster, shovels, tabs } from "./admin.mjs";
 import { alarms, drain, killLeader, killOwnNode, lagging } from "./faults.mjs";
 import { pages } from "./pages.mjs";
 import { browser, hostile, http, inQueue, page } from "./stage.mjs";
@@ -31,8 +31,8 @@ async function loginByKeyboard() {
   await page.getByLabel("Refresh", { exact: true }).selectOption("2"); // seconds: the walk need not wait longer
   await page.getByRole("heading", { level: 1, name: "Overview" }).focus();
   assert.equal(await page.evaluate(() => document.activeElement.textContent), "Overview", "a new page has the focus on its heading");
-  const kept = await page.evaluate(() => JSON.stringify([document.cookie, location.href, Object.keys(localStorage)]));
-  assert.doesNotMatch(kept, /guest/i, "name and password are in the tab's session only");
+  const kept = await page.evaluate(() => JSON.stringify([document.cookie, location.href, localStorage]));
+  assert.doesNotMatch(kept, /guest|Basic/i, "name and password are in the tab's session only");
   // Before all else stands the way past the navigation.
   await page.getByRole("link", { name: "Warren: overview" }).focus();
   await page.keyboard.press("Shift+Tab");
@@ -306,6 +306,7 @@ for (const step of [
   logins,
   renameCluster,
   byTags,
+  tabs,
   alarms,
   closeConnection,
   lagging,

@@ -99,7 +99,7 @@ func (x *Exchange) spread(ctx context.Context, peers Peers, calls *sync.WaitGrou
 	alive := peers.LivingNodes()
 	isAlive := func(id string) bool { _, ok := alive[id]; return ok || id == x.node }
 	for _, id := range x.board.Keep(isAlive) {
-		x.log.Info("alarms of a lost node cleared", "gone_id", id)
+		x.log.Debug("alarms of a lost node cleared", "peer_id", id)
 	}
 	x.onLow(x.board.All())
 
@@ -160,7 +160,7 @@ func (x *Exchange) Answer(node string, theirs Report) Report {
 
 func (x *Exchange) take(node string, theirs Report) {
 	if x.board.Put(node, theirs) {
-		x.log.Info("alarms of another node changed", "id", node, "low_on", theirs.Raised.Resources())
+		x.log.Debug("alarms of another node changed", "peer_id", node, "low_on", theirs.Raised.Resources())
 		x.onLow(x.board.All())
 	}
 }

@@ -4,6 +4,7 @@ package calls
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -79,7 +80,11 @@ func (m Method[Q, A]) AskEach(ctx context.Context, nodes Nodes, log *slog.Logger
 		wg.Go(func() {
 			a, err := m.Ask(ctx, nodes, node.ID, q)
 			if err != nil {
-				log.Warn("call to node failed", "method", string(m), "to", node.Name, "err", err)
+				level := slog.LevelWarn
+				if ctx.Err() != nil || errors.Is(err, cluster.ErrUnreachable) || errors.Is(err, cluster.ErrClosed) {
+					level = slog.LevelDebug // package cluster reports a lost node once
+				}
+				log.Log(ctx, level, "call to node failed", "method", string(m), "peer", node.Name, "err", err)
 				return
 			}
 			mu.Lock()

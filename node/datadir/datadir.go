@@ -24,6 +24,7 @@ const (
 	clusterDir    = "cluster"
 	messagesDir   = "messages"
 	leasesFile    = "lease-time"
+	eventsFile    = "events.json"
 	lockFile      = "lock"
 	restoringFile = "restoring" // exists while a backup is being restored
 	divergedFile  = "diverged"  // see MarkDiverged
@@ -50,6 +51,9 @@ func Messages(dir string) string { return filepath.Join(dir, messagesDir) }
 
 // Leases returns the file in which a node keeps its lease time.
 func Leases(dir string) string { return filepath.Join(dir, leasesFile) }
+
+// Events returns the file of the node's events.Journal.
+func Events(dir string) string { return filepath.Join(dir, eventsFile) }
 
 // CrashNote returns the file of replica.CrashNote.
 func CrashNote(dir string) string { return filepath.Join(dir, crashNoteFile) }

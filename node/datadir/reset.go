@@ -45,7 +45,7 @@ func setAside(dir, aside string, also ...string) error {
 	if err := syncDir(dir); err != nil {
 		return err
 	}
-	for _, name := range append([]string{idFile, messagesDir, clusterDir, leasesFile, crashNoteFile, divergedFile}, also...) {
+	for _, name := range append([]string{idFile, messagesDir, clusterDir, leasesFile, eventsFile, crashNoteFile, divergedFile}, also...) {
 		if err := move(filepath.Join(dir, name), filepath.Join(staging, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}

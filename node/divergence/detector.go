@@ -6,6 +6,7 @@
 package divergence
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -48,6 +49,7 @@ type Peer struct {
 
 type peer struct {
 	Peer
+	name   string     // empty before the first tick
 	agreed Checkpoint // the last entry of this node, if the last exchange confirmed it
 	busy   bool       // a call is under way
 }
@@ -129,6 +131,9 @@ func (d *Detector) verdict(members []Member) string {
 	var differ []string
 	var index uint64
 	for _, m := range members {
+		if m.ID != d.node {
+			d.peer(m.ID).name = m.Name
+		}
 		if !m.Voter {
 			continue
 		}
@@ -192,8 +197,11 @@ func (d *Detector) Report() Report {
 func (d *Detector) Answer(theirs Report) Report {
 	own, differsAt := d.record(theirs)
 	if differsAt != 0 {
+		d.mu.Lock()
+		name := cmp.Or(d.peer(theirs.Node).name, theirs.Node)
+		d.mu.Unlock()
 		d.log.Error("another node has a different history hash; see \"Node diverged\" in docs/runbooks.md",
-			"id", theirs.Node, "index", differsAt)
+			"peer", name, "index", differsAt)
 		select {
 		case d.mismatch <- struct{}{}:
 		default:

@@ -66,7 +66,7 @@ func (d *Duties) NodeLost(node string, logEnd uint64) {
 		if e.Node != node || node == d.Node || e.Epoch > logEnd {
 			continue
 		}
-		d.Logger.Warn("node lost, removing its epoch", "gone", e.Name, "gone_id", e.Node, "epoch", e.Epoch)
+		d.Logger.Info("ending the connections of a lost node; their unacknowledged messages are requeued", "peer", e.Name)
 		Propose(d.Cluster, &command.EpochRemove{Epoch: e.Epoch})
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"warren/cluster/events"
 	"warren/fsm"
 	"warren/fsm/command"
 	"warren/node/guard"
@@ -40,6 +41,7 @@ type broker struct {
 	connections   []status.Connection
 	resetAttempts string
 	server        *Server
+	events        []events.Event
 	histories     map[string]statistics.Answer // of other nodes
 	counted       map[string]uint64
 	described     []status.ConnectionKey // what Connections was asked for
@@ -172,6 +174,8 @@ func (b *broker) Connections(_ context.Context, channels map[status.ConnectionKe
 }
 
 func (b *broker) OpenConnections() int { return len(b.connections) }
+
+func (b *broker) Events(context.Context) []events.Event { return b.events }
 
 func (b *broker) History(_ context.Context, q statistics.Query) map[string]statistics.Answer {
 	if b.server == nil {

@@ -282,6 +282,18 @@ paths:
         "200": {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Cluster'}}}}
         "401": {$ref: '#/components/responses/Unauthorized'}
         "503": {$ref: '#/components/responses/Unavailable'}
+  /cluster/events:
+    get:
+      tags: [Nodes]
+      operationId: getClusterEvents
+      summary: Elections, lost nodes, maintenance and alarms, the newest first
+      description: 'The last 500 events, merged from all nodes that answer. It needs no leader.'
+      parameters: [{$ref: '#/components/parameters/columns'}, {$ref: '#/components/parameters/page'}, {$ref: '#/components/parameters/page_size'}, {$ref: '#/components/parameters/pagination'}, {$ref: '#/components/parameters/sort'}, {$ref: '#/components/parameters/sort_reverse'}]
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {oneOf: [{type: array, items: {$ref: '#/components/schemas/ClusterEvent'}}, {allOf: [{$ref: '#/components/schemas/Page'}, {properties: {items: {type: array, items: {$ref: '#/components/schemas/ClusterEvent'}}}}]}]}}}}
+        "400": {$ref: '#/components/responses/BadRequest'}
+        "401": {$ref: '#/components/responses/Unauthorized'}
+        "503": {$ref: '#/components/responses/Unavailable'}
   /cluster/nodes/{node}:
     parameters: [{$ref: '#/components/parameters/node'}]
     delete:
@@ -2581,6 +2593,22 @@ components:
         vhost: {type: string, description: 'holds most of the resource; not in health checks'}
         queue: {type: string, description: 'holds most within that vhost'}
       additionalProperties: false
+    ClusterEvent:
+      description: 'Something that happened to a node of the cluster'
+      type: object
+      required: [timestamp, kind, severity, text, node, node_id, seen_by]
+      properties:
+        timestamp: {type: integer, description: 'Milliseconds since the Unix epoch, on the clock of the first observer'}
+        kind: {type: string, enum: [leader, no_leader, leader_back, node_lost, node_returned, node_joined, node_removed, node_started, node_stopping, node_paused, node_drained, node_revived, alarm_raised, alarm_cleared]}
+        severity: {type: string, enum: [info, warning]}
+        text: {type: string, description: 'The event in one line, for people'}
+        node: {type: string}
+        node_id: {type: string}
+        seen_by: {type: array, items: {type: string}, description: 'The nodes that reported the event'}
+        term: {type: integer}
+        previous_leader: {type: string}
+        duration_ms: {type: integer, description: 'How long there was no leader, or the node was away or paused'}
+        detail: {type: string, description: 'The reason, the version, or the resource of an alarm'}
     Cluster:
       description: 'The Raft group as this node sees it'
       type: object
@@ -2591,6 +2619,7 @@ components:
         node: {type: string}
         id: {type: string}
         leader: {type: string}
+        has_leader: {type: boolean, description: 'This node leads a majority, or hears from a leader'}
         raft_state: {type: string}
         raft_term: {type: integer}
         raft_commit_index: {type: integer}

@@ -3,6 +3,7 @@ package management
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -88,17 +89,48 @@ func TestClusterRates(t *testing.T) {
 		time.Sleep(6 * time.Second)
 		synctest.Wait()
 
-		other := statistics.Answer{Now: make([]uint64, 26), Rates: make([]float64, 26), Samples: [][]uint64{{30}, nil}}
+		other := statistics.Answer{Now: make([]uint64, 26), Rates: make([]float64, 26)}
 		other.Now[0], other.Rates[0] = 40, 2    // publish
 		other.Now[18], other.Rates[18] = 77, 77 // messages, which all nodes count alike
 		a.histories = map[string]statistics.Answer{"id2": other}
 		a.do("GET", "/api/overview?msg_rates_age=5&msg_rates_incr=5&lengths_age=5&lengths_incr=5", "", 200, `{
-			"message_stats":{"publish":190,"publish_details":{"rate":12,"samples":[{"sample":180},{"sample":100}]},
+			"message_stats":{"publish":190,"publish_details":{"rate":12,"samples":[{"sample":150},{"sample":100}]},
 				"deliver_get":26,"deliver_get_details":{"rate":3,"samples":[{"sample":26},{"sample":11}]}},
 			"churn_rates":{"connection_created":7,"connection_created_details":{"rate":0},"queue_created":1,"queue_created_details":{"rate":0.2}},
 			"queue_totals":{"messages":5,"messages_details":{"rate":1,"samples":[{"sample":5},{"sample":0}]}}}`)
 		a.do("GET", "/api/overview", "", 200, `{"message_stats":{"publish":190,"publish_details":{"rate":12}}}`)
 		a.do("GET", "/api/nodes/n1?node_stats_age=5&node_stats_incr=5", "", 200, `{"mem_used":500,"mem_used_details":{"rate":-100,"samples":[{"sample":500},{"sample":1000}]}}`)
+		cancel()
+		synctest.Wait()
+	})
+}
+
+// TestPastRatesOutliveANode: what a node has counted stays in the cluster's samples after the node is
+// lost, and after it has restarted with new counters.
+func TestPastRatesOutliveANode(t *testing.T) {
+	a := newAPI(t)
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(context.Background())
+		defer cancel()
+		published := func(process int64, n uint64) map[string]statistics.Answer {
+			return map[string]statistics.Answer{"id2": {Started: process, Now: []uint64{n}}}
+		}
+		for i, other := range []map[string]statistics.Answer{published(1, 100), published(1, 150), nil, nil, published(2, 180), published(2, 200)} {
+			a.histories = other
+			if i == 0 {
+				go a.server.Run(ctx)
+				time.Sleep(2 * time.Second)
+			} else {
+				time.Sleep(sampleStep)
+			}
+			synctest.Wait()
+			if other == nil {
+				a.do("GET", fmt.Sprintf("/api/overview?msg_rates_age=%d&msg_rates_incr=5", 5*i), "", 200,
+					`{"message_stats":{"publish_details":{"samples":[`+strings.Repeat(`{"sample":150},`, i)+`{"sample":100}]}}}`)
+			}
+		}
+		a.do("GET", "/api/overview?msg_rates_age=30&msg_rates_incr=5", "", 200, `{"message_stats":{"publish":200,"publish_details":{"samples":[
+			{"sample":350},{"sample":330},{"sample":270},{"sample":210},{"sample":150},{"sample":100},{"sample":100}]}}}`)
 		cancel()
 		synctest.Wait()
 	})

@@ -386,7 +386,7 @@ func (p *Proposer) EpochOpened(epoch, nonce uint64) {
 	p.progress = time.Now()
 	close(p.opened)
 	p.mu.Unlock()
-	p.cfg.Logger.Info("epoch opened", "epoch", epoch)
+	p.cfg.Logger.Debug("epoch opened", "epoch", epoch)
 	p.signal()
 }
 

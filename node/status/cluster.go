@@ -24,6 +24,9 @@ type Cluster struct {
 	SnapshotIndex uint64   `json:"raft_snapshot_index"`
 	Members       []Member `json:"members"`
 
+	// HasLeader says that this node leads a majority, or hears from a leader. Leader may name a node
+	// for some seconds longer.
+	HasLeader bool `json:"has_leader"`
 	// Alarms of all nodes. Publishers are blocked while there is one.
 	Alarms []Alarm `json:"alarms"`
 	// BeingDrained says that the node is in maintenance mode: it is well, and takes no clients.

@@ -82,9 +82,12 @@ func raftFamily(s *scrape) {
 	s.gauge("raft_entry_commit_latency_seconds", "From proposal to apply, of this node's last log entry", latency)
 }
 
-// voterFamily describes the voters as this node sees them.
+// voterFamily describes the leader and the voters as this node sees them.
 func voterFamily(s *scrape) {
 	info := s.Node.Cluster(s.ctx)
+	s.put("warren_cluster_has_leader", "1 while this node leads a majority or hears from a leader; at 0 it confirms nothing",
+		prometheus.GaugeValue, oneIf(info.HasLeader), nil)
+	s.put("warren_cluster_is_leader", "1 while this node leads a majority", prometheus.GaugeValue, oneIf(info.HasLeader && s.leads()), nil)
 	s.put("warren_cluster_failure_tolerance", "Voters that may still fail before the majority is lost; negative without a majority",
 		prometheus.GaugeValue, float64(info.Tolerance()), nil)
 	for _, m := range info.Voters() {

@@ -21,6 +21,7 @@ func nodeRoutes(h handlers) []request.Route {
 		h.Look("nodes/{node}/memory/relative", func(c *call) error { return c.nodeMemory(true) }),
 		h.Handle(http.MethodPost, "nodes/{node}/stop", (*call).stopNode),
 		h.Look("cluster", (*call).clusterInfo),
+		h.Look("cluster/events", (*call).clusterEvents),
 		h.Handle(http.MethodDelete, "cluster/nodes/{node}", (*call).forgetNode),
 		h.Handle(http.MethodPost, "cluster/leader", (*call).transferLeadership),
 		h.Handle(http.MethodGet, "cluster/state", (*call).state),

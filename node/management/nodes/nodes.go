@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"warren/cluster/events"
 	"warren/node/management/clients"
 	"warren/node/management/request"
 	"warren/node/management/statistics"
@@ -22,6 +23,8 @@ type Node interface {
 	CaughtUp() bool
 	// NodeStats returns the nodes' own numbers by id. Nodes that don't answer are missing.
 	NodeStats(ctx context.Context) map[string]status.Node
+	// Events returns the history of the cluster, the newest event first.
+	Events(ctx context.Context) []events.Event
 	// OpenConnections returns how many AMQP connections this node has.
 	OpenConnections() int
 	// State returns checksums of the node's replica.

@@ -6,34 +6,26 @@ import "warren/node/management/request"
 type Cluster struct {
 	own  Answer
 	all  map[string]Answer // by node id
+	past Answer            // has the samples of the summed series
 	span *Range
 }
 
 // Cluster asks all nodes for their numbers.
 func (s *Sampler) Cluster(c *request.Call, r *Range) *Cluster {
 	all := s.node.History(c.R.Context(), r.query())
-	return &Cluster{own: all[c.Cluster().NodeID], all: all, span: r}
+	return &Cluster{own: all[c.Cluster().NodeID], all: all, past: Answer{Samples: s.sums(r.query())}, span: r}
 }
 
 // value returns the present value of a series, its rate, and a function that gives its samples.
 func (s *Cluster) value(of series) (now uint64, rate float64, at func(i int) uint64) {
-	nodes := []Answer{s.own}
-	if of.summed() {
-		nodes = nodes[:0]
-		for _, a := range s.all {
-			nodes = append(nodes, a)
-		}
+	if !of.summed() {
+		return s.own.value(of), s.own.rate(of), func(i int) uint64 { return s.own.sample(of, i) }
 	}
-	for i := range nodes {
-		now += nodes[i].value(of)
-		rate += nodes[i].rate(of)
+	for _, a := range s.all {
+		now += a.value(of)
+		rate += a.rate(of)
 	}
-	return now, rate, func(i int) (sum uint64) {
-		for n := range nodes {
-			sum += nodes[n].sample(of, i)
-		}
-		return sum
-	}
+	return now, rate, func(i int) uint64 { return s.past.sample(of, i) }
 }
 
 func (a *Answer) value(of series) uint64 {

@@ -42,8 +42,11 @@ var nodeGauges = [...]string{"mem_used", "fd_used", "sockets_used", "proc_used",
 // seriesNames are the names of all series.
 var seriesNames = slices.Concat(messageCounts[:], churnCounts[:], queueTotals[:], nodeGauges[:])
 
-// summed reports whether the cluster's number is the sum of those of its nodes.
-func (s series) summed() bool { return s < seriesChurn+localChurn }
+// summedSeries is the number of series whose value for the cluster is the sum over its nodes. They
+// come first.
+const summedSeries = seriesChurn + localChurn
+
+func (s series) summed() bool { return s < summedSeries }
 
 // grows reports whether a series falls only when the node restarts.
 func (s series) grows() bool { return s < seriesQueues }
@@ -157,11 +160,14 @@ type Query struct {
 	End   int64 `json:"end"`  // milliseconds since the Unix epoch
 	Step  int64 `json:"step"` // milliseconds
 	Count int   `json:"count"`
+	// CountsOnly asks only for the present values of the summed series, which are cheap to read.
+	CountsOnly bool `json:"counts_only,omitempty"`
 }
 
 // An Answer has a node's numbers, in the order of seriesNames. Nodes of other versions may know
 // more or fewer series; newer versions only append some.
 type Answer struct {
+	Started int64      `json:"started"` // identifies the process, whose counters began at 0
 	Now     []uint64   `json:"now"`
 	Rates   []float64  `json:"rates"`             // empty when there are not two samples yet
 	Samples [][]uint64 `json:"samples,omitempty"` // newest first; before the node started they are null

@@ -35,21 +35,27 @@ func SizeClass(i int) string { return "publish_size_" + strconv.Itoa(i) }
 
 // A Sampler keeps what a node has counted over time.
 type Sampler struct {
-	node   Node
-	survey survey
+	node    Node
+	started int64
+	survey  survey
 
 	mu       sync.Mutex
 	history  *history
+	counts   map[string]*nodeCounts // by node id
 	whileLed led
 }
 
-func New(node Node) *Sampler { return &Sampler{node: node, history: newHistory(true)} }
+func New(node Node) *Sampler {
+	return &Sampler{node: node, started: time.Now().UnixNano(), history: newHistory(true), counts: make(map[string]*nodeCounts)}
+}
 
 // Run takes samples until ctx ends, at the same times on all nodes.
 func (s *Sampler) Run(ctx context.Context) {
 	const step = sampleStep * time.Millisecond
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	var collecting sync.WaitGroup
+	defer collecting.Wait()
 	rested := time.Now() // when the survey may be taken next
 	for {
 		select {
@@ -58,6 +64,7 @@ func (s *Sampler) Run(ctx context.Context) {
 		case <-timer.C:
 		}
 		began := time.Now()
+		collecting.Go(func() { s.collect(ctx, began.UnixMilli()) }) // a slow node must not delay the other samples
 		if !began.Before(rested) {
 			s.Survey(began.UnixMilli())
 			rested = time.Now().Add(min(samplerShare*time.Since(began)-step, time.Hour))
@@ -114,25 +121,34 @@ func (s *Sampler) Totals() fsm.Totals {
 	return sums
 }
 
+// counted returns the node's present values of the summed series.
+func (s *Sampler) counted() []uint64 {
+	values := make([]uint64, 0, seriesAll)
+	counted := s.node.Counted()
+	for _, name := range seriesNames[:summedSeries] {
+		values = append(values, counted[name])
+	}
+	return values
+}
+
 // now returns the node's present numbers, in the order of seriesNames. Those of queues are from the
 // last survey.
 func (s *Sampler) now() []uint64 {
-	values := make([]uint64, 0, seriesAll)
-	counted := s.node.Counted()
-	for _, name := range seriesNames[:seriesChurn+localChurn] {
-		values = append(values, counted[name])
-	}
 	var seen fsm.Seen
 	s.node.View(func(m *fsm.Machine) { seen = m.Seen() })
 	sums, _ := s.survey.totals()
 	stats := s.node.LocalStats()
-	return append(values,
+	return append(s.counted(),
 		seen.Declared, seen.Created, seen.Deleted,
 		uint64(sums.Ready+sums.Unacked+sums.Parked+sums.Retrying), uint64(sums.Ready), uint64(sums.Unacked),
 		uint64(stats.MemoryUsed), uint64(stats.FDUsed), uint64(stats.SocketsUsed), uint64(stats.Processes), uint64(stats.DiskFree))
 }
 
+// History answers the query of a node.
 func (s *Sampler) History(q Query) Answer {
+	if q.CountsOnly {
+		return Answer{Started: s.started, Now: s.counted()}
+	}
 	now := s.now()
 	s.mu.Lock()
 	defer s.mu.Unlock()

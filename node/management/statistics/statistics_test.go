@@ -115,9 +115,10 @@ func TestParseRange(t *testing.T) {
 // TestAnswerOfAnotherVersion checks that a node which knows fewer series is added up as far as it
 // goes.
 func TestAnswerOfAnotherVersion(t *testing.T) {
-	s := Cluster{all: map[string]Answer{
-		"a": {Now: []uint64{1, 2, 3}, Rates: []float64{1}, Samples: [][]uint64{{1}, nil}}, "b": {},
-	}}
+	s := Cluster{
+		all:  map[string]Answer{"a": {Now: []uint64{1, 2, 3}, Rates: []float64{1}}, "b": {}},
+		past: Answer{Samples: [][]uint64{{1}, nil}},
+	}
 	if now, rate, at := s.value(0); now != 1 || rate != 1 || at(0) != 1 || at(1) != 0 || at(5) != 0 {
 		t.Error(now, rate, at(0))
 	}

@@ -1,6 +1,6 @@
 // Requests to the node's HTTP API. Paths are lists of segments, so names may contain any character.
 
-import { session } from "./session.js";
+import { ended, session } from "./session.js";
 
 const base = new URL("api/", document.baseURI); // relative: a proxy may put a prefix before it
 
@@ -37,6 +37,11 @@ async function request(method, path, { query, body, headers, signal, timeout = 4
   if (path.some((name) => /^\.{1,2}$/.test(name))) {
     // browsers would resolve them as relative paths
     throw new Refusal(400, "bad_request", "Browsers cannot request an object named “.” or “..”. Use warrenctl.");
+  }
+  if (ended()) {
+    const refusal = new Refusal(401, "not_authorized", "Your session has ended.");
+    onLogout(refusal);
+    throw refusal;
   }
   const url = new URL(path.map(encodeURIComponent).join("/"), base);
   for (const [name, value] of Object.entries(query ?? {})) {

@@ -69,11 +69,13 @@ export const timeOfDay = (ms, seconds = true) => (seconds ? clock : minute).form
 // number.
 export const isDate = (ms) => !Number.isNaN(new Date(ms).getTime());
 
+const isToday = (ms) => new Date().toDateString() === new Date(ms).toDateString();
+
 // moment returns the time of day, and for another day also the date.
-export function moment(ms) {
-  const today = new Date().toDateString() === new Date(ms).toDateString();
-  return today ? clock.format(ms) : `${day.format(ms)} ${minute.format(ms)}`;
-}
+export const moment = (ms) => (isToday(ms) ? clock.format(ms) : `${day.format(ms)} ${minute.format(ms)}`);
+
+// secondOf is moment with seconds for every day.
+export const secondOf = (ms) => (isToday(ms) ? clock.format(ms) : `${day.format(ms)} ${clock.format(ms)}`);
 
 // exact returns the full time for a title: date, milliseconds and time zone.
 export function exact(ms) {

@@ -3,7 +3,7 @@
 import { api, health, Refusal, whenLoggedOut } from "./api.js";
 import { fill, h } from "./dom.js";
 import { router } from "./router.js";
-import { forget, keep, restore, session, use } from "./session.js";
+import { forget, keep, restore, session, use, whenTabsChange } from "./session.js";
 import { shell } from "./shell.js";
 import { stopWatching, watch } from "./status.js";
 import { toasts } from "./toast.js";
@@ -19,9 +19,11 @@ document.querySelector(".skip").addEventListener("click", (event) => {
   document.getElementById("main")?.focus();
 });
 
-whenLoggedOut(() => {
+function loggedOut() {
   if (pages) leave("Your session has ended. Log in again.");
-});
+}
+whenLoggedOut(loggedOut);
+whenTabsChange({ loggedIn: begin, loggedOut });
 
 // enter logs the user in and shows the pages.
 async function enter() {
@@ -40,6 +42,7 @@ async function enter() {
   });
   if (!session.vhosts.includes(session.vhost)) session.vhost = null;
   keep();
+  pages?.stop();
   const frame = shell({ onLeave: () => leave(""), onVHost: chooseVHost });
   app.replaceChildren(frame.element);
   pages = router(frame.main, routes, frame.select);
@@ -84,7 +87,7 @@ function showLogin(message) {
 
 // begin restores the tab's page. It retries while the node cannot check the user.
 async function begin() {
-  restore();
+  await restore();
   if (!session.authorization) {
     showLogin("");
     const answer = await health().catch(() => ({}));

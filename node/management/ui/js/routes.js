@@ -3,6 +3,7 @@
 import { adminHome, definitionsPage, parametersPage, settingsPage } from "./pages/admin.js";
 import { clusterPage, nodePage } from "./pages/cluster.js";
 import { channelPage, channelsPage, connectionPage, connectionsPage } from "./pages/connections.js";
+import { eventsPage } from "./pages/events.js";
 import { exchangePage, exchangesPage } from "./pages/exchanges.js";
 import { overviewPage } from "./pages/overview.js";
 import { policiesPage } from "./pages/policies.js";
@@ -32,6 +33,7 @@ export const routes = [
   ["route", routePage, "route"],
   ["cluster", clusterPage, "cluster"],
   ["cluster/:name", nodePage, "cluster"],
+  ["events", eventsPage, "cluster"],
   ["admin", adminHome, "admin"],
   ["admin/users", usersPage, "admin"],
   ["admin/users/:name", userPage, "admin"],

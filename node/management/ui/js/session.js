@@ -1,8 +1,14 @@
-// The login, and the settings in this browser. The password is in sessionStorage: it belongs to one
-// tab, ends with it, and is in no cookie, which would also be sent to other pages of this host.
+// The login, and the settings in this browser. The password is in sessionStorage, and a new tab gets
+// it from an open one. localStorage holds only the time of the login: removing it logs out all tabs,
+// also those that the browser has suspended.
 
-const loginKey = "warren.login";
+const loginKey = `warren.login:${new URL(".", document.baseURI).pathname}`; // a proxy may serve several clusters on one host
 const loginHours = 8;
+const answerWait = 500; // milliseconds until a new tab shows the form
+
+const tabs = new BroadcastChannel(loginKey);
+let login = {}; // since: its time; shared: localStorage has that time
+let onAnswer = null; // set while a new tab waits for the others
 
 function read(storage, key) {
   try {
@@ -27,17 +33,54 @@ function base64(text) {
   return btoa(String.fromCharCode(...new TextEncoder().encode(text)));
 }
 
-// restore restores the login of this tab, unless it is too old.
-export function restore() {
+// ended reports whether the login has expired, or another tab has logged out.
+export const ended = () => Date.now() - login.since > loginHours * 3600e3 || (login.shared && read(localStorage, loginKey) !== String(login.since));
+
+// adopt takes a login from this tab's storage or from another tab, if it is still valid.
+function adopt(kept) {
+  if (!kept?.authorization) return false;
+  login = { since: kept.since, shared: kept.shared };
+  if (ended()) {
+    forget();
+    return false;
+  }
+  Object.assign(session, { user: kept.user, authorization: kept.authorization, vhost: kept.vhost ?? null });
+  return true;
+}
+
+const stored = () => ({ ...login, user: session.user, authorization: session.authorization, vhost: session.vhost });
+
+// restore finds the login of this tab, or else that of another one.
+export async function restore() {
   try {
-    const kept = JSON.parse(read(sessionStorage, loginKey));
-    if (!kept || Date.now() - kept.since > loginHours * 3600e3) return forget();
-    session.user = kept.user;
-    session.authorization = kept.authorization;
-    session.vhost = kept.vhost ?? null;
+    if (adopt(JSON.parse(read(sessionStorage, loginKey)))) return;
   } catch {
     forget();
   }
+  if (read(localStorage, loginKey) === null) return;
+  await new Promise((done) => {
+    onAnswer = done;
+    tabs.postMessage("ask");
+    setTimeout(done, answerWait);
+  });
+  onAnswer = null;
+}
+
+// whenTabsChange sets what happens when another tab logs in or out.
+export function whenTabsChange({ loggedIn, loggedOut }) {
+  tabs.onmessage = ({ data }) => {
+    if (data === "ask") {
+      if (login.shared && !ended()) tabs.postMessage(stored());
+    } else if (!session.authorization && adopt(data)) {
+      write(sessionStorage, loginKey, JSON.stringify(stored()));
+      (onAnswer ?? loggedIn)();
+    }
+  };
+  addEventListener("storage", ({ key }) => {
+    if (key !== loginKey && key !== null) return; // null: all was cleared
+    if (login.shared && ended()) loggedOut();
+    if (!session.authorization && read(localStorage, loginKey) !== null) tabs.postMessage("ask");
+  });
 }
 
 export function use(user, password) {
@@ -45,13 +88,20 @@ export function use(user, password) {
   session.authorization = `Basic ${base64(`${user}:${password}`)}`;
 }
 
+// keep stores a login that the server has accepted.
 export function keep() {
-  const { user, authorization, vhost } = session;
-  const since = JSON.parse(read(sessionStorage, loginKey))?.since ?? Date.now();
-  write(sessionStorage, loginKey, JSON.stringify({ user, authorization, vhost, since }));
+  if (!login.since) {
+    login.since = Date.now();
+    write(localStorage, loginKey, String(login.since));
+    login.shared = read(localStorage, loginKey) !== null;
+  }
+  write(sessionStorage, loginKey, JSON.stringify(stored()));
 }
 
+// forget ends the login, in all tabs that share it.
 export function forget() {
+  if (read(localStorage, loginKey) === String(login.since)) write(localStorage, loginKey, null);
+  login = {};
   Object.assign(session, { user: "", authorization: "", tags: [], vhosts: [], vhost: null });
   write(sessionStorage, loginKey, null);
 }

@@ -11,25 +11,28 @@ import { go, link } from "../router.js";
 import { may, session, setCluster } from "../session.js";
 import { facts, plainTable } from "../table.js";
 import { attempt, say } from "../toast.js";
+import { eventTable } from "./events.js";
 
 const get = (path, signal, query) => api.get(path, query, signal);
 
 export function clusterPage(context) {
   const tiles = h("dl", { class: "tiles" });
   const nodes = h("section", { class: "card flush" });
+  const history = h("section", { class: "card flush" });
   const more = h("div", { class: "stack" });
   let seen = { cluster: null, nodes: [] };
 
   context.live(
     async (signal) => {
-      const [cluster, all, flags] = await Promise.all([
+      const [cluster, all, events, flags] = await Promise.all([
         get(["cluster"], signal),
         get(["nodes"], signal),
+        get(["cluster", "events"], signal, { page: 1, page_size: 8 }),
         may.administer() ? get(["feature-flags"], signal) : [],
       ]);
-      return { cluster, all, flags };
+      return { cluster, all, events: events.items, flags };
     },
-    ({ cluster, all, flags }) => {
+    ({ cluster, all, events, flags }) => {
       seen = { cluster, nodes: all };
       const voters = all.filter((n) => n.raft_voter);
       const alive = voters.filter(answers);
@@ -37,7 +40,7 @@ export function clusterPage(context) {
       const spare = alive.length - majority;
       fill(
         tiles,
-        tile("Leader", cluster.leader || "none", cluster.leader ? `term ${number(cluster.raft_term)}` : "no quorum"),
+        tile("Leader", cluster.has_leader ? cluster.leader : "none", cluster.has_leader ? `term ${number(cluster.raft_term)}` : "no quorum"),
         tile("Nodes", `${all.filter(answers).length} of ${all.length}`, `${voters.length} vote`),
         tile(
           "Can lose",
@@ -48,6 +51,11 @@ export function clusterPage(context) {
         tile("Alarms", number(cluster.alarms.length), cluster.alarms.length ? "publishers blocked" : "publishers may publish"),
       );
       fill(nodes, h("header", { class: "card-head" }, h("h2", {}, "Nodes")), nodeTable(all));
+      fill(
+        history,
+        h("header", { class: "card-head" }, h("h2", {}, "Recent events"), h("a", { href: link("events") }, "All events")),
+        eventTable(events),
+      );
       if (cluster.name !== session.cluster) setCluster(cluster.name);
       fill(
         more,
@@ -161,7 +169,7 @@ export function clusterPage(context) {
     actions: may.administer()
       ? [h("button", { type: "button", onclick: rename }, "Rename…"), h("button", { type: "button", onclick: transfer }, "Transfer leadership…")]
       : null,
-    body: [tiles, nodes, more],
+    body: [tiles, nodes, history, more],
   };
 }
 

@@ -60,17 +60,12 @@ export function overviewPage(context) {
     const perSecond = (name) => rate(stats[`${name}_details`]?.rate);
     fill(
       tiles,
-      tile(
-        "Messages",
-        short(totals.messages),
-        `${number(totals.messages_unacknowledged)} unacknowledged`,
-        link("queues", { sort: "messages", desc: true }),
-      ),
+      tile("Messages", short(totals.messages), byState(totals), link("queues", { sort: "messages", desc: true })),
       tile("Published", perSecond("publish"), `${perSecond("confirm")} confirmed`),
       tile("Delivered", perSecond("deliver_get"), `${perSecond("ack")} acknowledged`),
       tile("Connections", short(objects.connections), plural(objects.channels, "channel"), link("connections")),
       tile("Queues", short(objects.queues), `${number(objects.exchanges)} exchanges`, link("queues")),
-      tile("Consumers", short(objects.consumers), waitText(totals)),
+      tile("Consumers", short(objects.consumers), `${number(totals.messages_unacknowledged)} unacknowledged`),
     );
     growing.hidden = queues.length === 0;
     fill(growing, growingQueues(queues));
@@ -115,13 +110,14 @@ const growingQueues = (queues) => [
   ),
 ];
 
-const waitText = (totals) =>
+const byState = (totals) =>
   [
+    `${number(totals.messages_ready)} ready`,
     totals.messages_delayed ? `${number(totals.messages_delayed)} delayed` : "",
     totals.messages_parked ? `${number(totals.messages_parked)} parked` : "",
   ]
     .filter(Boolean)
-    .join(", ") || "none delayed or parked";
+    .join(", ");
 
 const tile = (name, value, about, href) =>
   h(

@@ -1,0 +1,32 @@
+# Run with: promtool test rules deploy/prometheus/alerts_test.yml
+rule_files: [alerts.yml]
+evaluation_interval: 10s
+tests:
+  - name: a cluster loses its leader after the scrape at 45 s; in another one, only one node does
+    interval: 15s
+    input_series:
+      - {series: 'warren_cluster_has_leader{instance="a1", job="w"}', values: 1 1 1 1 0x20}
+      - {series: 'warren_cluster_has_leader{instance="b1", job="w"}', values: 1 1 1 1 0x20}
+      - {series: 'warren_cluster_has_leader{instance="b2", job="w"}', values: 1 0 1x22}
+      - {series: 'rabbitmq_identity_info{instance="a1", job="w", rabbitmq_cluster="a", rabbitmq_cluster_permanent_id="1"}', values: 1x24}
+      - {series: 'rabbitmq_identity_info{instance="b1", job="w", rabbitmq_cluster="b", rabbitmq_cluster_permanent_id="2"}', values: 1x24}
+      - {series: 'rabbitmq_identity_info{instance="b2", job="w", rabbitmq_cluster="b", rabbitmq_cluster_permanent_id="2"}', values: 1x24}
+    alert_rule_test:
+      - {eval_time: 70s, alertname: WarrenNoLeader}
+      - {eval_time: 100s, alertname: WarrenAllNodesDown}
+      - eval_time: 100s
+        alertname: WarrenNoLeader
+        exp_alerts:
+          - exp_labels: {severity: critical, rabbitmq_cluster: a, rabbitmq_cluster_permanent_id: "1"}
+            exp_annotations:
+              summary: "Cluster a has no leader and confirms nothing: start the missing nodes, or see 'Majority lost' in docs/runbooks.md"
+  - name: all nodes stop after the scrape at 45 s
+    interval: 15s
+    input_series:
+      - {series: 'warren_cluster_has_leader{instance="a1", job="w"}', values: 1 1 1 1 stale}
+    alert_rule_test:
+      - eval_time: 100s
+        alertname: WarrenAllNodesDown
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations: {summary: Prometheus reaches no Warren node}
