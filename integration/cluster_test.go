@@ -194,6 +194,16 @@ func (c *cluster) lead(t testing.TB, n *node) {
 	})
 }
 
+// leadsNot returns an error unless all nodes know a leader, and it is another one.
+func leadsNot(nodes []*node, not *node) error {
+	for _, n := range nodes {
+		if info, err := n.Cluster(); err != nil || info.Leader == not.Name || info.Leader == "" {
+			return fmt.Errorf("%s: %q leads, %w", n.Name, info.Leader, err)
+		}
+	}
+	return nil
+}
+
 // awaitVoters waits until a node sees a cluster of so many members, which all vote.
 func awaitVoters(t testing.TB, n *node, want int) {
 	t.Helper()

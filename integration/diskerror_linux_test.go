@@ -96,16 +96,6 @@ func TestReadsOfLeaderHang(t *testing.T) {
 	victim.waitReady(t)
 }
 
-// leadsNot returns an error unless all nodes know a leader, and it is another one.
-func leadsNot(nodes []*node, not *node) error {
-	for _, n := range nodes {
-		if info, err := n.Cluster(); err != nil || info.Leader == not.Name || info.Leader == "" {
-			return fmt.Errorf("%s: %q leads, %w", n.Name, info.Leader, err)
-		}
-	}
-	return nil
-}
-
 // TestDiskErrors makes reads and syncs on the disk of a node fail. The node stops, or does not
 // start, and names the file. Clients never get wrong data, the other nodes continue, and the node
 // returns with its data when the disk works again.
