@@ -15,11 +15,11 @@ import (
 	"warren/integration/harness"
 )
 
-// patience limits each wait. It is below the four minutes that a stopping pod waits for a quorum, so
-// a pod that waits in vain fails the test.
+// patience limits each wait. It is below the four minutes that a stopping pod waits for a quorum,
+// so a pod that waits in vain fails the test.
 const patience = 200 * time.Second
 
-// values gives the pods a user that the image does not know. Only the definitions declare the queue.
+// values gives the pods a user that the image lacks. Only the definitions declare the queue.
 const values = `
 auth: {username: %s, tls: {betweenNodes: true}}
 podSecurityContext: {runAsUser: 1000650000, runAsGroup: 0, fsGroup: 1000650000}

@@ -131,7 +131,7 @@ func (p *publisher) reset() {
 	p.confirmed, p.last = nil, time.Time{}
 }
 
-// verify waits for a new confirm, and then reads the queue until it has seen all confirmed messages.
+// verify waits for a new confirm, then reads the queue until it has seen all confirmed messages.
 // It acknowledges none, so they stay for the next steps. It returns a summary.
 func (p *publisher) verify(t *testing.T) string {
 	t.Helper()
