@@ -183,7 +183,7 @@ func TestUnexpectedProxyHeader(t *testing.T) {
 	})
 }
 
-// TestHAProxy runs deploy/haproxy.cfg, and kills the leader under a publisher that is connected to it.
+// TestHAProxy runs deploy/haproxy.cfg, and kills the leader while it serves a publisher.
 func TestHAProxy(t *testing.T) {
 	t.Parallel()
 	haproxy := "/usr/sbin/haproxy" // not in the PATH of Debian's ordinary users

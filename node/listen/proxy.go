@@ -24,7 +24,7 @@ const maxProxyHeader = 4 << 10
 // Gate.Listener. A trusted peer has as long as timeout returns to send its header. It may omit the
 // header, as health checks do, and then counts as a direct client.
 //
-// Accept returns a connection once its address is known. Until then the Gate counts it for the peer.
+// Accept returns a connection once its address is known. Until then it counts for the peer.
 func Proxied(gated net.Listener, trusted []netip.Prefix, timeout func() time.Duration) net.Listener {
 	l := &proxiedListener{Listener: gated, trusted: trusted, timeout: timeout, ready: make(chan accepted)}
 	l.open, l.close = context.WithCancel(context.Background())
@@ -62,7 +62,7 @@ func (l *proxiedListener) Close() error {
 	return l.Listener.Close()
 }
 
-// acceptLoop reads each header on its own goroutine, so a slow peer delays no other. The Gate bounds
+// acceptLoop reads each header on a goroutine, so a slow peer delays no other. The Gate bounds
 // these goroutines.
 func (l *proxiedListener) acceptLoop() {
 	for l.open.Err() == nil {
@@ -134,7 +134,7 @@ func readProxyHeader(from io.Reader, peer net.Addr) (client net.Addr, unread []b
 }
 
 // proxiedClient returns the address for a header. It is never a loopback address, so no code that
-// sees it can take a proxied client for a local one. A header without a usable address, such as that
+// sees it can take a proxied client for a local one. A header without a usable address, as that
 // of a health check, stands for the balancer. A balancer on this machine becomes 0.0.0.0.
 func proxiedClient(header *proxyproto.Header, peer net.Addr) net.Addr {
 	client := addrPortOf(peer)

@@ -29,7 +29,7 @@ func v2(command, family byte, body string) string {
 
 const v2Addresses = "\xc0\x00\x02\x07\x0a\x00\x00\x02\x13\x88\x16\x28" // 192.0.2.7:5000 to 10.0.0.2:5672
 
-// withProxiedPort trusts 10.0.0.0/24 and the loopback addresses. Its server reads a line, and answers
+// withProxiedPort trusts 10.0.0.0/24 and loopback. Its server reads a line, and answers
 // with the client's address and that line.
 func withProxiedPort(t *testing.T, conns int, f func(t *testing.T, p *port)) {
 	synctest.Test(t, func(t *testing.T) {
