@@ -48,7 +48,7 @@ export function clusterPage(context) {
           spare >= 0 ? `${majority} of ${voters.length} voters are the quorum` : "no quorum: nothing is confirmed; if the nodes are lost for good, see warren recover --help",
         ),
         tile("Commit index", short(head(all)), `snapshot at ${short(cluster.raft_snapshot_index)}`),
-        tile("Alarms", number(cluster.alarms.length), cluster.alarms.length ? "publishers blocked" : "publishers may publish"),
+        tile("Alarms", number(cluster.alarms.length), cluster.alarms.length ? "publishers blocked" : "enough memory and disk"),
       );
       fill(nodes, h("header", { class: "card-head" }, h("h2", {}, "Nodes")), nodeTable(all));
       fill(
