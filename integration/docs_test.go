@@ -185,7 +185,7 @@ func startShell(t *testing.T, c *cluster) *shell {
 		usual = append(usual, fmt.Sprintf("localhost:%d", 5672+i), n.AMQP, fmt.Sprintf("localhost:%d", 15672+i), n.HTTP)
 	}
 	env := []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "WARRENCTL_NODES=" + c.node(0).HTTP, "AMQP_URL=" + c.node(0).URL, "PYTHONDONTWRITEBYTECODE=1", "PYTHONUNBUFFERED="} // lines come whole
-	return &shell{Program: harness.StartProgram(t, harness.ModuleRoot(), env, "bash"), bin: bin, ports: strings.NewReplacer(append(usual, "bin/warren", "warren")...)}
+	return &shell{Program: harness.StartProgram(t, harness.ModuleRoot(), env, needProgram(t, "bash")), bin: bin, ports: strings.NewReplacer(append(usual, "bin/warren", "warren")...)}
 }
 
 // run runs a command and waits for the output that the document shows. The command finds a password

@@ -197,6 +197,11 @@ var hostiles = []hostile{
 		r.header(1, 5, 0)
 		r.expectClose(505)
 	})},
+	// row: 1.3 basic.qos
+	{"prefetch size", afterOpen(func(r *rawClient) { // amqp091-go refuses to send one
+		r.method(1, 60, 10, r.long(1000), r.short(1), []byte{0})
+		r.expectClose(540)
+	})},
 	{"body without a publish", afterOpen(func(r *rawClient) {
 		r.frame(frameBody, 1, []byte("body"))
 		r.expectClose(505)

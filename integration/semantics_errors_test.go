@@ -249,9 +249,6 @@ var refusals = []refused{
 		_, err := s.ch.Consume(s.queue, "twice", false, false, false, false, nil)
 		return err
 	}, 530, "NOT_ALLOWED - attempt to reuse consumer tag 'twice'", true},
-	// row: 1.3 basic.qos
-	{"prefetch size", func(s *scene) error { return s.ch.Qos(1, 1000, false) },
-		540, "NOT_IMPLEMENTED - prefetch_size!=0 (1000)", true},
 	// row: 1.3 basic.publish
 	{"immediate", func(s *scene) error {
 		return s.ch.PublishWithContext(context.Background(), "", s.queue, false, true, amqp.Publishing{})
