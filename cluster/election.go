@@ -369,7 +369,8 @@ func (c *Cluster) askPosition(ctx context.Context, id string) (position, error) 
 		return position{}, err
 	}
 	var p position
-	return p, json.Unmarshal(b, &p)
+	err = json.Unmarshal(b, &p)
+	return p, err
 }
 
 // standFirst makes this node a candidate at once, in a cluster where no other node can lead yet.

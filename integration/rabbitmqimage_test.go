@@ -32,7 +32,8 @@ func (c *composed) state(service string) (s containerState, err error) {
 	if err != nil {
 		return s, fmt.Errorf("inspect %s: %w", service, err)
 	}
-	return s, json.Unmarshal(out, &s)
+	err = json.Unmarshal(out, &s)
+	return s, err
 }
 
 func (c *composed) waitHealthy(t *testing.T, services ...string) {
