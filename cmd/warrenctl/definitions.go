@@ -91,8 +91,11 @@ func forRabbitMQ(b []byte, notes io.Writer) ([]byte, error) {
 		var items []map[string]any
 		d := json.NewDecoder(bytes.NewReader(all[section]))
 		d.UseNumber()
-		if all[section] == nil || d.Decode(&items) != nil {
+		if all[section] == nil {
 			return nil
+		}
+		if err := d.Decode(&items); err != nil {
+			return fmt.Errorf("definitions: %s: %w", section, err)
 		}
 		kept, err := json.Marshal(slices.DeleteFunc(items, func(item map[string]any) bool { return !keeps(item) }))
 		all[section] = kept
