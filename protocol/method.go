@@ -202,7 +202,7 @@ func (a *arguments) finish(id ID, all []byte) error {
 	switch {
 	case a.err == nil && len(a.b) == 0:
 		return nil
-	case a.err == errUTF8:
+	case errors.Is(a.err, errUTF8):
 		return Errorf(FrameError, id, "Malformed UTF-8 in shortstr")
 	case a.tableErr:
 		return Errorf(SyntaxError, id, "malformed table in arguments of %s: %s", id, a.err)

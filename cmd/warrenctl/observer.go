@@ -74,7 +74,7 @@ func (o *options) observerCommand() *cobra.Command {
 			err := o.observe(cmd.Context(), lines)
 			switch {
 			case cmd.Context().Err() != nil:
-				return nil
+				return nil //nolint:nilerr // an interrupt is the normal end
 			case err != nil && (n == 1 || rounds > 0): // later it may come back
 				return err
 			case err != nil:

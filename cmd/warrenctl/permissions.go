@@ -106,7 +106,7 @@ func (o *options) clearPermissionsCommand() *cobra.Command {
 // cleared deletes a user or its permissions. As in rabbitmqctl, deleting a missing one succeeds.
 func (o *options) cleared(ctx context.Context, path string) error {
 	err := o.remove(ctx, path)
-	if nameMissing(err, "") != err {
+	if nameMissing(err, "") != err { //nolint:errorlint // asks whether err was replaced
 		return nil
 	}
 	return err

@@ -112,7 +112,7 @@ func anyRemote(uris []string, protocol string) bool {
 // blame returns an error, or the misbehaviour of a side that has caused it.
 func (l *link) blame(err error) error {
 	for _, e := range []*end{l.src, l.dest} {
-		if fault := e.socket.blame(err); fault != err {
+		if fault := e.socket.blame(err); fault != err { //nolint:errorlint // asks whether err was replaced
 			return fmt.Errorf("%s: %w", e.name, fault)
 		}
 	}
@@ -274,7 +274,7 @@ func (l *link) forward(ctx context.Context, deliveries <-chan amqp.Delivery, dow
 		case d, ok = <-deliveries:
 		}
 		if ctx.Err() != nil {
-			return nil // both were ready: the message is requeued
+			return nil //nolint:nilerr // both were ready: the message is requeued
 		}
 		if !ok {
 			return l.why(down, errEnded)

@@ -129,7 +129,7 @@ func countValues(b []byte) (n int, err error) {
 }
 
 func nameTag(err error, tag byte) error {
-	if err == ErrType {
+	if err == ErrType { //nolint:errorlint // a wrapped one already names its tag
 		return errType(tag)
 	}
 	return err

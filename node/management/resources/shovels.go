@@ -119,7 +119,7 @@ func (c *call) mayShovel(p *command.ParameterPut) error {
 	}
 	s, err := shovel.Parse(p.VHost, p.Name, []byte(p.Value))
 	if err != nil {
-		return nil // it will not run
+		return nil //nolint:nilerr // it will not run
 	}
 	for i, uri := range slices.Concat(s.Source.URIs, s.Destination.URIs) {
 		protocol := s.Source.Protocol

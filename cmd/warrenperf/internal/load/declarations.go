@@ -120,7 +120,7 @@ func (d *declarer) declare(ctx context.Context, i int) error {
 	for n := uint64(0); d.o.PMessages == 0 || n < d.o.PMessages; n++ {
 		at := time.Now()
 		if ctx.Err() != nil || !d.deadline.IsZero() && !at.Before(d.deadline) {
-			return nil
+			return nil //nolint:nilerr // the run is over
 		}
 		if err := declareQueue(d.conns[i], d.o, d.name(i, n)); err != nil {
 			return err
