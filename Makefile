@@ -6,6 +6,7 @@ COMMIT  := $(shell git describe --always --dirty --exclude '*' 2>/dev/null)
 # Not stamped by go build itself: that fails where git distrusts the checkout's owner.
 GOBUILD  = CGO_ENABLED=0 go build -buildvcs=false -ldflags '-s -w -X main.version=$(VERSION) -X warren/cmd/internal/release.commit=$(COMMIT)'
 STATICCHECK = go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
+GOVULNCHECK = go run golang.org/x/vuln/cmd/govulncheck@v1.10.0
 # What the image that replaces RabbitMQ's is built on: any Debian or Ubuntu.
 BASE ?= debian:trixie-slim
 # How long "make fuzz" runs each fuzz target.
@@ -41,6 +42,15 @@ lint: ## gofmt, go vet, staticcheck; generated files are up to date
 	sums() { git ls-files -coz --exclude-standard | xargs -0 sha256sum 2>/dev/null | sort -k 2; }; \
 	before=$$(sums); go generate ./... || exit 1; \
 	if [ "$$before" != "$$(sums)" ]; then echo "generated files were not up to date: commit what make gen changes"; exit 1; fi
+
+.PHONY: lint-all
+lint-all: lint ## also golangci-lint and actionlint, which must be installed
+	golangci-lint run
+	actionlint
+
+.PHONY: vuln
+vuln: ## known vulnerabilities in the code that the programs call; needs vuln.go.dev
+	$(GOVULNCHECK) $(VULN_ARGS) ./cmd/...
 
 # Each test runs in exactly one of "test" and "test-extended": one skips the names that the other runs.
 space := $(subst ,, )
@@ -127,9 +137,11 @@ bench: build ## measure three local nodes, and another broker at PEER_URIS; BENC
 bench-growth: build ## measure how cost grows, into docs/performance; GROWTH_ARGS="--time 1", GROWTH_AXES=size,queues
 	deploy/bench/growth.sh $(GROWTH_ARGS)
 
+# --snapshot takes VERSION instead of a tag and publishes nothing. Parallel builds would enter the
+# archives in random order. IMAGE is the chart's default image.
 .PHONY: release
-release: ## all files of a release, in dist/: archives, packages, images; VERSION=1.2.3
-	go run ./deploy/release -version '$(VERSION)' -rabbitmq-base '$(BASE)'
+release: ## archives, packages and chart in dist/, with goreleaser; VERSION=1.2.3
+	VERSION='$(VERSION)' IMAGE='$(IMAGE)' goreleaser release --snapshot --clean --parallelism 1 $(RELEASE_ARGS)
 
 .PHONY: dev
 dev: build ## a cluster of three processes on this machine; data in .data/dev

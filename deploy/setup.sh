@@ -50,6 +50,17 @@ need php-amqplib test -e /usr/share/php/PhpAmqpLib/autoload.php
 # RabbitMQ's client of the HTTP API is one file of its server's package, which need not be installed for it.
 have rabbitmqadmin || missing+=(rabbitmqadmin)
 
+# Debian has no goreleaser; conda-forge has. The version is that of .github/workflows.
+if ! have goreleaser; then
+  if have micromamba && ((EUID == 0)); then
+    micromamba create -q -y -p /opt/goreleaser -c conda-forge goreleaser=2.11.2
+    ln -sf /opt/goreleaser/bin/goreleaser /usr/local/bin/
+  else
+    echo "Install goreleaser 2.11 or newer: TestRelease and TestPackages need it." >&2
+    [[ -z ${CI:-} ]] || exit 1
+  fi
+fi
+
 if ((${#missing[@]} == 0)); then
   exit 0
 fi

@@ -86,7 +86,7 @@ var allowedImports = map[string][]string{
 	"integration/chaos":         {"integration/chaos/...", "integration/damage", "integration/faultdisk", "integration/harness"},
 	"integration/chaos/clients": {"integration/chaos/history", "protocol/mqtt"},
 	"deploy/bench":              {},
-	"deploy/release":            {},
+	"deploy/sbom":               {},
 	"docs/compat":               {},
 	"protocol/gen":              {"protocol/..."},
 
@@ -176,7 +176,7 @@ func allowance(path string) (string, []string) {
 func TestTopLevel(t *testing.T) {
 	entries, err := os.ReadDir(harness.ModuleRoot())
 	must(t, err)
-	fixed := []string{"cmd", "node", "fsm", "protocol", "cluster", "deploy", "integration", "docs", "bin"}
+	fixed := []string{"cmd", "node", "fsm", "protocol", "cluster", "deploy", "integration", "docs", "bin", "dist"}
 	for _, e := range entries {
 		if e.IsDir() && !strings.HasPrefix(e.Name(), ".") && !slices.Contains(fixed, e.Name()) {
 			t.Errorf("%s is no directory of the top level", e.Name())
