@@ -150,14 +150,6 @@ func TestJoinClusterRefusals(t *testing.T) {
 		_, err = ch.QueueDelete("q", false, false, false)
 		must(t, err)
 	}
-	ch := n.channel(t)
-	must(t, ch.ExchangeDeclare("later", "x-delayed-message", true, false, false, false, amqp.Table{"x-delayed-type": "direct"}))
-	confirmed(t, ch, "later", "q", amqp.Publishing{Headers: amqp.Table{"x-delay": int32(3600_000)}})
-	n.script(t, "stop_app")
-	n.refuses(t, "reset", 65, "holds messages")
-	n.script(t, "start_app")
-	must(t, n.channel(t).ExchangeDelete("later", false, false))
-
 	n.script(t, "add_user kept kept", "stop_app")
 	n.refuses(t, "join_cluster "+stranger.name, 65, "another Erlang cookie")
 	n.refuses(t, "join_cluster "+n.name, 65, "is this node")
@@ -167,6 +159,12 @@ func TestJoinClusterRefusals(t *testing.T) {
 	n.refuses(t, "-n "+stranger.name+" stop_app", 64, "own machine")
 	n.script(t, "start_app", "authenticate_user kept kept", "stop_app", "reset", "start_app")
 	n.refuses(t, "authenticate_user kept kept", 65, "kept")
+
+	ch := n.channel(t)
+	must(t, ch.ExchangeDeclare("later", "x-delayed-message", true, false, false, false, amqp.Table{"x-delayed-type": "direct"}))
+	confirmed(t, ch, "later", "q", amqp.Publishing{Headers: amqp.Table{"x-delay": int32(3600_000)}})
+	n.script(t, "stop_app")
+	n.refuses(t, "reset", 65, "holds messages")
 }
 
 // testOtherClusters forms clusters in containers of an image: by a script, by Bitnami's variables and
