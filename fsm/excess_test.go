@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"warren/fsm/command"
+	"warren/protocol/wire"
 )
 
 const (
@@ -73,4 +74,39 @@ func TestExcessDelaysNoOtherDeliveries(t *testing.T) {
 	f.wantUnacked(0, 1, 1, 1)
 	f.do(&command.Credit{Channel: worker, Tag: "0", ByteLimit: 3 * largeBody})
 	f.wantUnacked(2, 1, 1, 1)
+}
+
+// TestHeldBackForOneMessage holds a consumer back for a large message, while two others never read.
+// It still gets a small message that becomes the first one.
+func TestHeldBackForOneMessage(t *testing.T) {
+	small := publishing("q", 1)
+	urgent := publishing("q", 1)
+	urgent.Properties = wire.AppendProperties(nil, &wire.Properties{Present: wire.FlagPriority, Priority: 1})
+	for name, then := range map[string][]command.Command{
+		"expiry":    {small},
+		"basic.get": {small, &command.Get{VHost: "/", Channel: worker, Queue: "q", NoAck: true}},
+		"purge":     {&command.QueuePurge{VHost: "/", Name: "q"}, small},
+		"priority":  {urgent},
+		"consumer":  {small, &command.Consume{VHost: "/", Channel: worker, Queue: "q", Tag: "other", Limit: 1, NoAck: true}},
+	} {
+		for _, restore := range []bool{false, true} {
+			f := newExcessFeed(t, 2)
+			f.do(&command.QueueDeclare{VHost: "/", Name: "q", Args: wire.Table{{Name: "x-max-priority", Value: int32(1)}}})
+			c, large := consume("q"), publishing("q", largeBody)
+			c.ByteLimit = smallCredit
+			if name == "expiry" {
+				large.Properties = wire.AppendProperties(nil, &wire.Properties{Present: wire.FlagExpiration, Expiration: "500"})
+			}
+			f.do(c, large)
+			f.holds("q", 1, 0)
+			if restore {
+				f.reload()
+			}
+			f.do(then...)
+			f.runUntil(f.m.Now() + 1000)
+			if q, _ := f.m.Queue("/", "q"); q.Unacked != 1 {
+				t.Errorf("%s, restored: %v: the consumer has %d messages", name, restore, q.Unacked)
+			}
+		}
+	}
 }

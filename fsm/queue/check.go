@@ -186,6 +186,9 @@ func (q *Queue) checkConsumers() error {
 			waiting++
 		}
 	}
+	if q.deliverable() && len(q.levels) == 0 && !q.timer.Awaits(0) {
+		return fmt.Errorf("queue %q holds back a consumer that has room for its first message", q.Spec.Name)
+	}
 	lined := 0
 	for i := range q.levels {
 		if q.levels[i].head == nil {

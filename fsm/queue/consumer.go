@@ -29,10 +29,10 @@ type Consumer struct {
 	timer   due.Item // in the store's Timers
 	expired bool     // ended because of an overdue delivery
 
-	gone       bool      // cancelled, but has unsettled deliveries
-	throttled  *due.Item // nil: it is not; see throttle.go
-	heldBack   int64     // since when it waits to exceed its credit; 0: it does not
-	waiting    bool      // in a level of the queue
+	gone       bool        // cancelled, but has unsettled deliveries
+	throttled  *throttling // nil: it is not; see throttle.go
+	heldBack   int64       // since when it waits to exceed its credit; 0: it does not
+	waiting    bool        // in a level of the queue
 	prev, next *Consumer
 }
 
@@ -124,9 +124,11 @@ func (q *Queue) dequeue(c *Consumer) {
 	c.waiting, c.prev, c.next = false, nil, nil
 }
 
-// deliverable reports whether the queue has ready messages and consumers in line. After Assign, that
-// holds only if deliveries were deferred: the queue is then due at once.
-func (q *Queue) deliverable() bool { return q.ready > 0 && len(q.levels) > 0 && !q.store.KeepAll }
+// deliverable reports whether the queue has ready messages and consumers that wait for them. After
+// Assign, that holds only if deliveries were deferred: the queue is then due at once.
+func (q *Queue) deliverable() bool {
+	return q.ready > 0 && (len(q.levels) > 0 || q.heldInVain() != nil) && !q.store.KeepAll
+}
 
 // assign delivers ready messages until messages, consumers or the meter run out. After a message to
 // a channel whose consumers share a prefetch, it returns true: other queues have their turn first.
@@ -135,6 +137,10 @@ func (q *Queue) assign(sink Sink) (again bool) {
 		if q.store.Meter.Spent() || q.store.Paused != nil && q.store.Paused(q) {
 			q.wake(0)
 			return false
+		}
+		if len(q.levels) == 0 {
+			q.heldInVain().resume()
+			continue
 		}
 		c := q.levels[0].head
 		if c.unacked > 0 && c.throttled == nil && !q.account.MayHoldMore() {
@@ -359,9 +365,6 @@ func (c *Consumer) Credit(m *command.Credit) {
 	} else if m.Limit > c.Limit || m.ByteLimit > c.ByteLimit {
 		c.Limit = max(c.Limit, m.Limit)
 		c.setBytes(c.Bytes, max(c.ByteLimit, m.ByteLimit))
-		if c.heldBack != 0 { // the message may fit now
-			c.unthrottle()
-		}
 		c.wake()
 	}
 }
@@ -376,6 +379,9 @@ func (c *Consumer) excess() int64 {
 
 // setBytes changes Bytes and ByteLimit, and counts the excess in the vhost's account.
 func (c *Consumer) setBytes(bytes, limit uint64) {
+	if c.heldBack != 0 { // the message may fit now
+		c.unthrottle()
+	}
 	before := c.excess()
 	c.Bytes, c.ByteLimit = bytes, limit
 	if !c.gone {

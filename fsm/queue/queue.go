@@ -72,8 +72,9 @@ type Queue struct {
 	dedup  *Dedup // nil: no deduplication
 	window bool   // see Deduplicate
 
-	levels   []level // consumers that wait for messages, highest priority first
-	dirty    bool    // in store.dirty
+	levels   []level   // consumers that wait for messages, highest priority first
+	heldBack due.Index // consumers: see throttle.go
+	dirty    bool      // in store.dirty
 	deleted  bool
 	settings Settings
 	used     int64     // lease time at which a client last used it
@@ -280,14 +281,14 @@ func (q *Queue) removeReady(at, slot int) {
 	l := q.laneAt(q.messages.chunks[at].base)
 	l.ready--
 	l.first++
-	q.ready--
+	q.lessReady()
 	q.bytes -= uint64(q.remove(at, slot))
 }
 
 // takeOut removes the ready message at a place, wherever it stands.
 func (q *Queue) takeOut(at, slot int) {
 	q.laneAt(q.messages.chunks[at].base).ready--
-	q.ready--
+	q.lessReady()
 	q.bytes -= uint64(q.remove(at, slot))
 }
 
@@ -327,7 +328,7 @@ func (q *Queue) unack(at, slot int) {
 	c.ready--
 	size := uint64(bodySize(c, slot))
 	q.laneAt(c.base).ready--
-	q.ready--
+	q.lessReady()
 	q.bytes -= size
 	q.countUnacked(1)
 	q.unackedB += size
