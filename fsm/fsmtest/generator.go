@@ -24,12 +24,14 @@ type Generator struct {
 	lastBatch map[uint64]uint64 // last one applied, by epoch
 	bodies    int
 	backlog   bool // the machine has work left
+	pressure  bool // see pressure.go
 }
 
 // NewGenerator returns a generator for a seed.
 func NewGenerator(seed uint64) *Generator {
 	return &Generator{
 		r: rand.New(rand.NewPCG(seed, 0)), epochs: make(map[string]uint64), lastBatch: make(map[uint64]uint64),
+		pressure: underPressure(seed),
 	}
 }
 
@@ -85,7 +87,7 @@ func (g *Generator) Next() []byte {
 	node := g.node()
 	epoch := g.epochs[node]
 	g.stamp += int64(g.r.IntN(5)) - 1
-	if g.chance(3) {
+	if g.chance(3) || g.pressure && g.chance(20) {
 		g.stamp += int64(g.r.IntN(120)) // deliveries count as lent at multiples of 100 ms
 	}
 	if g.chance(1) {
@@ -94,7 +96,7 @@ func (g *Generator) Next() []byte {
 	if g.backlog && g.chance(25) {
 		return g.finish(command.NewBatch(nil, 0, 0), &command.Tick{})
 	}
-	if epoch == 0 || g.chance(3) {
+	if epoch == 0 || g.chance(3) && (!g.pressure || g.chance(30)) {
 		return g.finish(command.NewBatch(nil, 0, 0), g.outside(node))
 	}
 	number := g.lastBatch[epoch] + 1
@@ -159,6 +161,9 @@ func (g *Generator) outside(node string) command.Command {
 
 // command makes a command of any kind; publishes and settles are the most frequent.
 func (g *Generator) command() command.Command {
+	if g.pressure && g.chance(60) {
+		return g.press()
+	}
 	switch n := g.r.IntN(100); {
 	case n < 35:
 		return g.publish()

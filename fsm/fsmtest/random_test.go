@@ -409,6 +409,9 @@ func (r *run) follow(meta fsm.Meta, batch []byte) error {
 	if r.m.Hash() != r.paged.m.Hash() {
 		return fmt.Errorf("the paged machine has another hash")
 	}
+	if err := sameUsage(r.m, r.paged.m); err != nil {
+		return fmt.Errorf("paged machine: %w", err)
+	}
 	for _, other := range r.replicas {
 		if err := other.m.Apply(meta, batch, &other.out); err != nil {
 			return err
@@ -421,6 +424,9 @@ func (r *run) follow(meta fsm.Meta, batch []byte) error {
 		}
 		if other.m.Hash() != r.m.Hash() {
 			return fmt.Errorf("replica cut at %d has another hash", other.cut)
+		}
+		if err := sameUsage(r.m, other.m); err != nil {
+			return fmt.Errorf("replica cut at %d: %w", other.cut, err)
 		}
 	}
 	for _, p := range r.pending {
@@ -473,6 +479,17 @@ func (r *run) revive(p *pending) error {
 		r.replicas = r.replicas[1:]
 	}
 	return CheckMachine(other.m, nil)
+}
+
+// sameUsage compares the counts of the vhosts. They decide what fits, and no snapshot holds them.
+func sameUsage(a, b *fsm.Machine) error {
+	for _, vhost := range a.VHosts() {
+		want, got := a.Usage(vhost), b.Usage(vhost)
+		if got.Topology != want.Topology || got.Messages != want.Messages || got.Index != want.Index {
+			return fmt.Errorf("vhost %q uses %+v and not %+v", vhost, got, want)
+		}
+	}
+	return nil
 }
 
 func sameState(a, b *fsm.Machine) error {
