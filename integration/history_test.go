@@ -2,86 +2,66 @@ package integration
 
 import (
 	"fmt"
-	"os/exec"
-	"path/filepath"
-	"regexp"
-	"slices"
-	"strings"
 	"testing"
 
-	"warren/integration/harness"
+	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-// TestFailoverIsLegible kills the leader, then a second node, and starts both again. The log, the
-// metric and the history must tell that by name, and the history also on the node that was dead.
-func TestFailoverIsLegible(t *testing.T) {
-	skipWithPeer(t)
+// TestRecentHistory binds queues to an x-recent-history exchange after messages were published. The
+// queues get the last messages on every node, also after the loss of the leader and a restart of
+// all nodes.
+//
+// row: 1.4 x-recent-history
+func TestRecentHistory(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3)
-	old := c.leader(t)
-	second, last := c.others(old)[0], c.others(old)[1]
-	logged := func(n *node, pattern string) {
-		t.Helper()
-		eventually(t, "a line in the log of "+n.Name, func() error {
-			if !slices.ContainsFunc(n.Lines(), regexp.MustCompile(pattern).MatchString) {
-				return fmt.Errorf("no %s in\n%s", pattern, n.LogTail())
-			}
-			return nil
+	for _, size := range []int{1, 3} {
+		t.Run(fmt.Sprintf("%d_nodes", size), func(t *testing.T) {
+			testRecentHistory(t, startCluster(t, size))
 		})
 	}
-	history := func(n *node, texts ...string) {
-		t.Helper()
-		eventually(t, "the history on "+n.Name, func() error {
-			out, err := n.tryCtl("list_cluster_events")
-			if !regexp.MustCompile("(?s)" + strings.Join(texts, ".*")).MatchString(out) {
-				return fmt.Errorf("no %q in this order: %v\n%s", texts, err, out)
-			}
-			return nil
-		})
-	}
-	hasLeader := func(want string) {
-		t.Helper()
-		eventually(t, "the metric", func() error {
-			if got := last.metrics(t, "/metrics")["warren_cluster_has_leader"]; !slices.Equal(got, []string{"warren_cluster_has_leader " + want}) {
-				return fmt.Errorf("%v, want %s", got, want)
-			}
-			return nil
-		})
-	}
-	for _, protocol := range []string{"amqp", "mqtt", "http", "clustering"} {
-		logged(last, `msg=listener .*protocol=`+protocol+` addr=\S+:\d+`)
-	}
-	logged(last, `msg=leader .*leader=`+old.Name)
-	hasLeader("1")
-
-	old.kill(t)
-	logged(last, `msg="node lost" .*peer=`+old.Name)
-	logged(last, `msg=leader .*leader=n\d term=\d+ previous=`+old.Name)
-
-	second.kill(t)
-	hasLeader("0")
-	logged(last, `msg="no leader.*1 of 3 voters.*missing: .*`+second.Name)
-	history(last, old.Name+" is lost", last.Name+" has no leader")
-
-	old.start(t)
-	second.start(t)
-	c.waitReady(t)
-	hasLeader("1")
-	logged(last, `msg="node returned" .*peer=`+old.Name)
-	history(old, old.Name+" started", old.Name+" is lost", last.Name+" has no leader", old.Name+" returned")
-
-	// The other nodes remember what only the stopped node knew.
-	second.ctl(t, "drain", "--force")
-	history(last, second.Name+" is drained")
-	logged(last, second.Name+" is drained")
-	second.stop(t)
-	history(last, second.Name+" is drained", second.Name+" is stopping")
 }
 
-// TestAlertRules runs the unit tests of the alerts.
-func TestAlertRules(t *testing.T) {
-	cmd := exec.Command(needProgram(t, "promtool"), "test", "rules", filepath.Join(harness.ModuleRoot(), "deploy", "prometheus", "alerts_test.yml"))
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
+func testRecentHistory(t *testing.T, c *cluster) {
+	ch := openConfirming(t, c.node(0))
+	for name, args := range map[string]amqp.Table{"three": {"x-recent-history-length": int32(3)}, "twenty": nil} {
+		must(t, ch.ExchangeDeclare(name, "x-recent-history", true, false, false, false, args))
 	}
+	must(t, ch.ExchangeBind("twenty", "", "three", false, nil))
+	for i := range 25 {
+		confirmed(t, ch, "three", fmt.Sprint("key ", i), amqp.Publishing{Body: fmt.Append(nil, i), MessageId: fmt.Sprint("id ", i)})
+	}
+	confirmed(t, ch, "three", "", amqp.Publishing{Body: []byte("not kept"), Headers: amqp.Table{"x-recent-history-no-store": true}})
+	count := 0
+	// bound binds new queues on each node and wants the last messages in them.
+	bound := func() {
+		t.Helper()
+		for _, n := range c.nodes {
+			if !n.Running() {
+				continue
+			}
+			there := open(t, n)
+			for exchange, length := range map[string]int{"three": 3, "twenty": 20} {
+				count++
+				name := fmt.Sprint("q", count)
+				declareNamed(t, there, n, name, nil)
+				must(t, there.QueueBind(name, "any", exchange, false, nil))
+				for i := 25 - length; i < 25; i++ {
+					d := get(t, there, name, fmt.Sprint(i))
+					if d.Exchange != "three" || d.RoutingKey != fmt.Sprint("key ", i) || d.MessageId != fmt.Sprint("id ", i) || d.Redelivered {
+						t.Errorf("message %d of %s came as %+v", i, exchange, d)
+					}
+				}
+				if _, ok, err := there.Get(name, true); ok || err != nil {
+					t.Errorf("%s has more than its history: %v", name, err)
+				}
+				must(t, there.QueueUnbind(name, "any", exchange, nil))
+			}
+		}
+	}
+	bound()
+	throughFaults(t, c, bound)
+
+	ch = open(t, c.node(0))
+	err := ch.ExchangeDeclare("none", "x-recent-history", true, false, false, false, amqp.Table{"x-recent-history-length": int32(0)})
+	refusal(t, err, amqp.PreconditionFailed, "PRECONDITION_FAILED - Invalid argument 0, 'x-recent-history-length' must be a positive integer")
 }
