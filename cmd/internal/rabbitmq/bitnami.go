@@ -97,10 +97,15 @@ func bitnamiValue(env Lookup, name string) (string, error) {
 
 // isBitnami reports whether the container was configured for Bitnami's image, whose defaults differ.
 func isBitnami(env Lookup) bool {
-	return exists(bitnamiVolume) || slices.ContainsFunc([]string{"USERNAME", "PASSWORD", "ERL_COOKIE", "NODE_TYPE", "SECURE_PASSWORD"}, func(name string) bool {
-		text, _ := bitnamiValue(env, name) // Read reports the error
-		return text != ""
-	})
+	anySet := func(names ...string) bool {
+		return slices.ContainsFunc(names, func(name string) bool {
+			text, _ := bitnamiValue(env, name) // Read reports the error
+			return text != ""
+		})
+	}
+	// Applications also use USERNAME and PASSWORD, and often share an env_file with the broker.
+	return exists(bitnamiVolume) || anySet("ERL_COOKIE", "NODE_TYPE", "SECURE_PASSWORD") ||
+		anySet("USERNAME", "PASSWORD") && !anySet("USER", "HOST", "URL")
 }
 
 // The first user of Bitnami's image.

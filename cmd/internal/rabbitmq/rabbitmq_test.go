@@ -364,3 +364,11 @@ func FuzzTerms(f *testing.F) {
 	f.Add("[{rabbit, [{a, <<\"b\">>}, {c, [{d, 1.5}]}, {e, 'f'}]}]. % end")
 	f.Fuzz(func(t *testing.T, text string) { _, _ = parseTerms("advanced.config", text) })
 }
+
+func TestVariablesOfAnApplicationKeepGuest(t *testing.T) {
+	env := map[string]string{"RABBITMQ_HOST": "broker", "RABBITMQ_USER": "guest", "RABBITMQ_PASSWORD": "guest"}
+	user, password := DefaultLogin(func(name string) (string, bool) { return env[name], env[name] != "" })
+	if user != "" || password != "guest" { // the default user is guest
+		t.Errorf("the first user is %s:%s", user, password)
+	}
+}
