@@ -645,7 +645,7 @@ const defaultWatermark = "0.6"
 func (t *translation) overrideMemory() error {
 	part, err := strconv.ParseFloat(cmp.Or(t.settings["memory-high-watermark"].Text, defaultWatermark), 64)
 	if t.kept[memoryKey] == "" || err != nil || part > 1 {
-		return nil
+		return nil //nolint:nilerr // an absolute watermark is no number
 	}
 	text, err := size(t.kept[memoryKey])
 	number := strings.TrimRight(text, "kKMGTiB")
