@@ -189,10 +189,13 @@ func (m *Mux) serve(conn *tracked) {
 	m.cfg.Handle[h.Kind](conn, h)
 }
 
+// errSelf is routine: the addresses to join may include this node's own.
+var errSelf = errors.New("this process has called itself")
+
 // level returns the log level of a refusal. Connections that the Mux closed itself are in the log
 // already.
 func (m *Mux) level(node string, err error) slog.Level {
-	if errors.Is(err, net.ErrClosed) || errors.Is(err, io.EOF) { // a port check connects and hangs up
+	if errors.Is(err, net.ErrClosed) || errors.Is(err, errSelf) || errors.Is(err, io.EOF) { // a port check connects and hangs up
 		return slog.LevelDebug
 	}
 	level := slog.LevelInfo
@@ -245,6 +248,9 @@ func (m *Mux) greet(conn net.Conn) (Hello, error) {
 	}
 	if _, err := conn.Write(AppendWelcome(nil, w)); err != nil {
 		return h, fmt.Errorf("welcome: %w", err)
+	}
+	if w.Refusal != "" && h.Node == w.Node && h.Instance == w.Instance {
+		return h, errSelf
 	}
 	if w.Refusal != "" {
 		return h, errors.New(w.Refusal)

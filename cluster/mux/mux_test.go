@@ -233,14 +233,31 @@ func TestRepeatedRefusal(t *testing.T) {
 	began := time.Now()
 	for range 5 {
 		for _, id := range []string{"a", "b"} {
-			if _, err := Greet(dial(t, m), Hello{Identity: Identity{Node: id}, Kind: Append}, nil, 30*time.Second); err == nil {
+			conn := dial(t, m)
+			if _, err := Greet(conn, Hello{Identity: Identity{Node: id}, Kind: Append}, nil, 30*time.Second); err == nil {
 				t.Fatal("not refused")
 			}
+			_, _ = io.Copy(io.Discard, conn) // the Mux logs before it closes
 		}
 	}
 	want := 2 * (1 + int(time.Since(began)/logEvery))
 	if n := strings.Count(log.String(), "connection refused"); n < 2 || n > want {
 		t.Errorf("%d lines, want 2:\n%s", n, log.String())
+	}
+}
+
+// A pod finds its own address behind the name of its service, at every look.
+func TestCallFromItselfIsNotLogged(t *testing.T) {
+	for instance, logged := range map[uint64]bool{0: false, 1: true} {
+		var log syncWriter
+		conn := dial(t, serveWithin(t, &log, time.Minute))
+		if _, err := Greet(conn, Hello{Identity: Identity{Node: "me", Instance: instance}, Kind: Append}, nil, 30*time.Second); err == nil {
+			t.Fatal("not refused")
+		}
+		_, _ = io.Copy(io.Discard, conn) // the Mux logs before it closes
+		if strings.Contains(log.String(), "connection refused") != logged {
+			t.Errorf("instance %d: the log is %q", instance, log.String())
+		}
 	}
 }
 
