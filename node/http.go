@@ -3,12 +3,14 @@ package node
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 )
 
@@ -30,9 +32,40 @@ func withPrefix(prefix string, h http.Handler) http.Handler {
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/", h)
-	mux.Handle(prefix+"/", http.StripPrefix(prefix, h)) // also adds the slash that the UI's relative links need
+	// This mux adds a missing last slash, because a redirect by h would lack the prefix.
+	for _, tree := range []string{"/", "/ui/", "/api/", "/api/debug/pprof/"} {
+		mux.Handle(prefix+tree, http.StripPrefix(prefix, h))
+	}
 	return mux
 }
+
+// withLiteralNames keeps a ServeMux from cleaning the names in a path of the API. Its redirect would
+// turn the purge of a queue named "." or "" into the deletion of the queue "contents".
+func withLiteralNames(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		base, rest, _ := strings.Cut(r.URL.EscapedPath(), "/api/")
+		if r.Method != http.MethodGet && r.Method != http.MethodHead && strings.Contains(rest, "//") {
+			w.Header().Set("Content-Type", "application/json")
+			w.WriteHeader(http.StatusBadRequest)
+			_, _ = io.WriteString(w, emptyNameError) // the client has gone
+			return
+		}
+		names := strings.Split(rest, "/")
+		for i, name := range names {
+			if name == "." || name == ".." {
+				names[i] = strings.Repeat("%2E", len(name))
+			}
+		}
+		if escaped := strings.Join(names, "/"); escaped != rest {
+			r = r.Clone(r.Context())
+			r.URL.RawPath = base + "/api/" + escaped
+		}
+		h.ServeHTTP(w, r)
+	})
+}
+
+const emptyNameError = `{"error":"bad_request","reason":"the path has an empty name: ` +
+	`write the vhost / as %2F, and the default exchange as amq.default"}`
 
 // listenMetrics opens the port for Prometheus. The default one may be taken by another node of this
 // machine: then this node goes without, as /metrics of its HTTP port has the same.
@@ -66,7 +99,7 @@ const maxHeader = 64 << 10
 
 func (n *Node) newHTTP(h http.Handler) *http.Server {
 	return &http.Server{
-		Handler:           h,
+		Handler:           withLiteralNames(h),
 		ReadHeaderTimeout: 10 * time.Second,
 		WriteTimeout:      time.Minute, // for pages and metrics; the API sets its own
 		IdleTimeout:       httpIdle,
