@@ -65,7 +65,8 @@ func resolve(name string) (string, error) {
 	if err != nil {
 		return "", errors.Unwrap(err) // the caller names the file
 	}
-	if !info.Mode().IsRegular() || isOpenAs(name, os.Stderr) { // /dev/stderr may lead to a log file
+	// /dev/stderr and /dev/stdin may lead to a regular file, such as a log or the running script.
+	if !info.Mode().IsRegular() || isOpenAs(name, os.Stderr) || isOpenAs(name, os.Stdin) {
 		return "", ErrSpecial
 	}
 	return filepath.EvalSymlinks(name)

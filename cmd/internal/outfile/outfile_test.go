@@ -68,7 +68,9 @@ func TestRedirectedStreams(t *testing.T) {
 			t.Errorf("IsStdout(%q) = %v", name, got)
 		}
 	}
-	if err := Write(stderr, func(io.Writer) error { return nil }); !errors.Is(err, ErrSpecial) {
-		t.Errorf("writing to the file behind standard error: %v", err)
+	for _, name := range []string{stderr, redirect(&os.Stdin, "in")} {
+		if err := Write(name, func(io.Writer) error { return nil }); !errors.Is(err, ErrSpecial) {
+			t.Errorf("writing to %s: %v", name, err)
+		}
 	}
 }
