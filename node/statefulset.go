@@ -101,7 +101,8 @@ func (n *Node) reconcileSet(ctx context.Context) error {
 // superseded reports whether a member is dead, and another member runs in its pod. Package cluster
 // leaves both if they ever ran at the same time, as they may after a pod was deleted by force.
 func superseded(old cluster.Member, members []cluster.Member) bool {
-	return !old.Alive && slices.ContainsFunc(members, func(m cluster.Member) bool { return m.Member && m.Alive && m.Name == old.Name })
+	return !old.Alive && old.Name != "" &&
+		slices.ContainsFunc(members, func(m cluster.Member) bool { return m.Member && m.Alive && m.Name == old.Name })
 }
 
 // awaitsVote reports whether this node is a pod that should vote and does not yet. Such a pod is

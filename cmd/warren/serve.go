@@ -145,7 +145,6 @@ func serve(v settings.Values, log *slog.Logger, signals <-chan os.Signal, open f
 	}
 	err = untilStopped(v, log, stops, reload, stop, o.broker)
 	if cfg.StatefulSet != nil && node.Removed(err) {
-		unlock()
 		return resetIfWanted(cfg, log)
 	}
 	return err
@@ -159,7 +158,7 @@ func resetIfWanted(cfg node.Config, log *slog.Logger) error {
 		log.Info("stopped; the cluster has removed this node, and its volume is no longer needed")
 		return nil
 	}
-	if err := reset(io.Discard, cfg.DataDir, true, true); err != nil {
+	if err := datadir.Discard(cfg.DataDir); err != nil {
 		return &exitError{exitFailure, fmt.Errorf("reset the removed node: %w", err)}
 	}
 	log.Warn("deleted the data of this removed node; it joins as a new node when Kubernetes restarts it")

@@ -20,21 +20,21 @@ import (
 
 // Names in a data directory.
 const (
-	idFile        = "node-id"
-	clusterDir    = "cluster"
-	messagesDir   = "messages"
-	leasesFile    = "lease-time"
-	eventsFile    = "events.json"
-	lockFile      = "lock"
-	restoringFile = "restoring" // exists while a backup is being restored
-	divergedFile  = "diverged"  // see MarkDiverged
-	resettingDir  = "resetting" // exists while SetAside moves files
-	emptyFile     = "was-empty" // in resettingDir: see ResetEmpty
-	joinFile      = "join"      // see SaveJoin
-	crashNoteFile = "crash-note"
-	stagingDir    = "recovery.tmp" // the new files, while a recovery builds them
-	recoveringDir = "recovering"   // the same, from its commit until they are in place
-	recordPrefix  = "recovery-"    // of the record of a recovery
+	idFile         = "node-id"
+	clusterDir     = "cluster"
+	messagesDir    = "messages"
+	leasesFile     = "lease-time"
+	eventsFile     = "events.json"
+	lockFile       = "lock"
+	restoringFile  = "restoring"  // exists while a backup is being restored
+	divergedFile   = "diverged"   // see MarkDiverged
+	resettingDir   = "resetting"  // exists while SetAside moves files
+	unattendedFile = "unattended" // in resettingDir: see resetUnattended
+	joinFile       = "join"       // see SaveJoin
+	crashNoteFile  = "crash-note"
+	stagingDir     = "recovery.tmp" // the new files, while a recovery builds them
+	recoveringDir  = "recovering"   // the same, from its commit until they are in place
+	recordPrefix   = "recovery-"    // of the record of a recovery
 )
 
 // TimeInName is the layout of times in the names of files.
@@ -71,7 +71,7 @@ func Damaged(err error) bool {
 // stays when the node's address or host name changes. A node that has kept only its id gets a new
 // one: the cluster would count on the votes and entries that it has lost.
 func Identify(dir string) (string, error) {
-	if _, err := finishResetEmpty(dir); err != nil {
+	if _, err := finishUnattended(dir); err != nil {
 		return "", err
 	}
 	if err := checkComplete(dir); err != nil {

@@ -79,23 +79,43 @@ func ResetEmpty(dir string) (aside string, err error) {
 	if err := CheckEmpty(dir); err != nil || ClusterID(dir) == "" {
 		return "", err
 	}
+	return resetUnattended(dir)
+}
+
+// Discard deletes the data of a node that its cluster has removed. If the process dies meanwhile,
+// the next start completes the reset, and leaves the files in a directory old-….
+func Discard(dir string) error {
+	if reason, err := Diverged(dir); err != nil {
+		return err
+	} else if reason != "" {
+		return errors.New("the node has diverged, so its data may hold the only copy of a message: run 'warren reset'")
+	}
+	aside, err := resetUnattended(dir)
+	if err != nil {
+		return err
+	}
+	return os.RemoveAll(aside)
+}
+
+// resetUnattended is SetAside with a mark that lets the next start complete it.
+func resetUnattended(dir string) (aside string, err error) {
 	// The mark is inside the directory of SetAside, so both appear and disappear in one step.
 	work := filepath.Join(dir, stagingDir)
 	if err := os.MkdirAll(work, 0o750); err != nil {
 		return "", err
 	}
-	if err := vfs.WriteFile(vfs.Dir(work), emptyFile, nil); err != nil {
+	if err := vfs.WriteFile(vfs.Dir(work), unattendedFile, nil); err != nil {
 		return "", err
 	}
 	if err := move(work, filepath.Join(dir, resettingDir)); err != nil {
 		return "", err
 	}
-	return finishResetEmpty(dir)
+	return finishUnattended(dir)
 }
 
-// finishResetEmpty completes ResetEmpty, if that has begun.
-func finishResetEmpty(dir string) (aside string, err error) {
-	if !exists(filepath.Join(dir, resettingDir, emptyFile)) {
+// finishUnattended completes resetUnattended, if that has begun.
+func finishUnattended(dir string) (aside string, err error) {
+	if !exists(filepath.Join(dir, resettingDir, unattendedFile)) {
 		return "", nil
 	}
 	aside = filepath.Join(dir, "old-"+time.Now().UTC().Format(TimeInName))

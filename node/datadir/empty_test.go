@@ -3,6 +3,7 @@ package datadir
 import (
 	"errors"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -87,5 +88,36 @@ func TestResetEmptyInterrupted(t *testing.T) {
 		if now == before || ClusterID(dir) != "" || len(copies) != 1 || state(t, copies[0]) != "q:" {
 			t.Fatalf("after %d renames: id %s, was %s; copies %q", stopAt, now, before, copies)
 		}
+	}
+}
+
+// A pod has no operator who could complete an interrupted reset.
+func TestDiscardInterrupted(t *testing.T) {
+	defer func() { afterStep = func() {} }()
+	for stopAt, done := 1, false; !done; stopAt++ {
+		dir, before := lone(t, nil, publish("/", "q", "stale"))
+		steps := 0
+		afterStep = func() {
+			if steps++; steps == stopAt {
+				panic("killed")
+			}
+		}
+		func() {
+			defer func() { done = recover() == nil }()
+			must(t, Discard(dir))
+		}()
+		now, err := Identify(dir)
+		must(t, err)
+		if copies, _ := filepath.Glob(filepath.Join(dir, "old-*")); now == before || ClusterID(dir) != "" || done && len(copies) > 0 {
+			t.Fatalf("after %d renames: id %s, was %s; copies %q", stopAt, now, before, copies)
+		}
+	}
+}
+
+func TestDiscardKeepsDivergedData(t *testing.T) {
+	dir, _ := lone(t, nil)
+	must(t, os.WriteFile(filepath.Join(dir, divergedFile), []byte("differs"), 0o600))
+	if err := Discard(dir); err == nil || ClusterID(dir) == "" {
+		t.Errorf("the data is gone: %v", err)
 	}
 }
