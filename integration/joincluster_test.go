@@ -129,6 +129,18 @@ func TestJoinClusterScripts(t *testing.T) {
 	if after, err := b.Cluster(); err != nil || after.NodeID != before.NodeID {
 		t.Errorf("the member %s is now %s: %v", before.NodeID, after.NodeID, err)
 	}
+
+	// Without its volume, the first node forms a second cluster. A script must not hide that.
+	must(t, os.RemoveAll(filepath.Join(a.bin, "data")))
+	a.start(t)
+	a.channel(t)
+	b.script(t, "stop_app")
+	if out, err := b.try(join); err != nil || !strings.Contains(out, "second cluster") {
+		t.Errorf("rabbitmqctl %s: %v\n%s", join, err, out)
+	}
+	b.script(t, "start_app")
+	a.script(t, "stop_app", "join_cluster "+b.name, "start_app")
+	wantDepth(t, a.channel(t), "kept", 1)
 }
 
 // TestJoinClusterRefusals: a node keeps messages of every kind, and joins only a node that it reaches.

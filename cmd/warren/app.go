@@ -259,17 +259,22 @@ func (a *app) joinCluster(ctx context.Context, name string) (string, error) {
 	if err != nil && !member {
 		return "", a.notEmpty(err)
 	}
-	// A member does not wait for a known node: the others may need its vote while that node is down.
-	if !member || !datadir.HasMember(dir, name) {
-		cluster, err := a.awaitCluster(ctx, name, addr)
-		switch {
-		case err != nil:
-			return "", err
-		case !member:
-			return a.resetEmpty(addr)
-		case cluster != datadir.ClusterID(dir):
-			return "", fmt.Errorf("%s belongs to another cluster: %w", name, a.notEmpty(datadir.ErrMember))
+	// A member neither waits for a known node nor fails because of it: the others may need its vote.
+	if member && datadir.HasMember(dir, name) {
+		a.keptData = false
+		if cluster, _ := knock(ctx, a.values, addr); cluster != "" && cluster != datadir.ClusterID(dir) {
+			return fmt.Sprintf("Warning: %s has lost its data and formed a second cluster; this node stays in the first one.\n"+
+				"Run stop_app, 'join_cluster %s' and start_app on %[1]s.", name, a.cfg.NodeName), nil
 		}
+		return already, nil
+	}
+	switch cluster, err := a.awaitCluster(ctx, name, addr); {
+	case err != nil:
+		return "", err
+	case !member:
+		return a.resetEmpty(addr)
+	case cluster != datadir.ClusterID(dir):
+		return "", fmt.Errorf("%s belongs to another cluster: %w", name, a.notEmpty(datadir.ErrMember))
 	}
 	a.keptData = false
 	return already, nil

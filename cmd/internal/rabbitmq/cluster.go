@@ -70,13 +70,19 @@ func (t *translation) discoverPods(host string) error {
 			return fmt.Errorf("%s: %w", seedNodeKey, err)
 		}
 	}
+	own := net.JoinHostPort(host, clusterPort)
 	if size > 1 {
 		pods = pods[:min(size, maxPods)]
+		// Other pods must not count as founders: enough new ones would form a second cluster.
+		if !slices.Contains(pods, own) || !slices.Contains(pods, seed) {
+			delete(t.settings, "expect")
+			size = 0
+		}
 	}
 	if !slices.Contains(pods, seed) {
 		pods = append(pods, seed)
 	}
-	if own := net.JoinHostPort(host, clusterPort); size <= 1 && own == seed {
+	if size <= 1 && own == seed {
 		t.seedPeers = slices.DeleteFunc(pods, func(pod string) bool { return pod == own })
 	} else {
 		t.settings["join"] = Value{strings.Join(pods, ","), backendKey}

@@ -281,6 +281,25 @@ func TestSeedPod(t *testing.T) {
 	}
 }
 
+// Pods that form a cluster without the seed could do so while the seed's cluster is down.
+func TestPodsFormNoClusterWithoutSeed(t *testing.T) {
+	const sized = k8s + "cluster_formation.target_cluster_size_hint = 3\n"
+	for _, c := range []struct {
+		pod, seed, expect string
+		joins             bool
+	}{
+		{"mq-2", "mq-0", "3", true},
+		{"mq-3", "mq-0", "", true},
+		{"mq-0", "old-0", "", true},
+		{"mq-4", "mq-4", "", false},
+	} {
+		got, err := read(t, map[string]string{"rabbitmq.conf": sized + seedNodeKey + " = rabbit@" + c.seed}, map[string]string{"RABBITMQ_NODENAME": "rabbit@" + c.pod})
+		if expect, join := got.Settings["expect"].Text, got.Settings["join"].Text; err != nil || expect != c.expect || (join != "") != c.joins {
+			t.Errorf("%s with seed %s: expect %q, join %q, %v", c.pod, c.seed, expect, join, err)
+		}
+	}
+}
+
 func TestBitnamiVolume(t *testing.T) {
 	defer func(before string) { bitnamiVolume = before }(bitnamiVolume)
 	bitnamiVolume = t.TempDir()
