@@ -129,7 +129,7 @@ func (b broker) Cluster(context.Context) status.Cluster {
 	case stalled:
 		info.Waiting = cmp.Or(info.Waiting, b.progress.waitsFor(), "its commands to be committed and applied")
 	case b.awaitsVote(members):
-		info.Waiting = cmp.Or(info.Waiting, "its vote, which the leader gives it once it has caught up")
+		info.Waiting = cmp.Or(info.Waiting, "promotion to voter, after it has caught up")
 	default:
 		info.Waiting = cmp.Or(b.waitsFor(stats.AppliedIndex, stats.LastLogIndex), info.Waiting, b.progress.waitsFor())
 		info.Serving = info.Waiting == "" && !info.BeingDrained

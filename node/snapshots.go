@@ -174,7 +174,7 @@ func (n *Node) shorten(ctx context.Context, to string, snapshot io.Reader) (size
 	defer cancel()
 	has, err := callRuns.Ask(ctx, n.cluster, to, calls.None{})
 	if err != nil {
-		n.log.Warn("node gets a snapshot with all messages of streams, because it does not say which ones it has", "peer", n.cluster.NameOf(to), "err", err)
+		n.log.Warn("cannot ask a node which stream messages it has; its snapshot includes all of them", "peer", n.cluster.NameOf(to), "err", err)
 	}
 	if size, err = s.Omit(has); err == nil {
 		n.log.Info("sending a snapshot", "peer", n.cluster.NameOf(to), "bytes", size)

@@ -54,7 +54,7 @@ func (n *Node) followSet(ctx context.Context) {
 			logged = ""
 		} else if ctx.Err() == nil && err.Error() != logged {
 			logged = err.Error()
-			n.log.Warn("cannot follow the StatefulSet, retrying", "err", err)
+			n.log.Warn("cannot follow the StatefulSet; retrying", "err", err)
 		}
 		select {
 		case <-tick.C:

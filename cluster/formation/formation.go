@@ -124,7 +124,7 @@ func (f *Formation) Step(ctx context.Context) (waits string, founded bool) {
 	case len(fresh) < f.Expect:
 		return fmt.Sprintf("%d more nodes with --expect %d to form a cluster", f.Expect-len(fresh), f.Expect), false
 	case fresh[0] != f.Node:
-		return "node " + f.nodes.Name(fresh[0]) + " to found the cluster", false
+		return "node " + f.nodes.Name(fresh[0]) + " to form the cluster", false
 	}
 	return f.coordinate(ctx, fresh[:f.Expect])
 }
@@ -171,7 +171,7 @@ func (f *Formation) coordinate(ctx context.Context, nodes []string) (waits strin
 		f.abort(a)
 		// Another node may coordinate too, because it sees others: do not collide again.
 		pulse.Pause(ctx, mrand.N(f.Retry))
-		return "all of " + f.names(nodes) + " to promise themselves to a new cluster: " + err.Error(), false
+		return "all of " + f.names(nodes) + " to agree to form a cluster: " + err.Error(), false
 	}
 	if !f.found(a) {
 		return "", false
@@ -316,7 +316,7 @@ func (f *Formation) askOutcome(ctx context.Context, a *attempt) (waits string) {
 		f.release(a)
 		return ""
 	}
-	return "node " + f.nodes.Name(a.Coordinator) + ", which this node promised to found cluster " + a.Cluster + " with"
+	return "node " + f.nodes.Name(a.Coordinator) + ", with which this node agreed to form cluster " + a.Cluster
 }
 
 // outcomeTime limits how long a node that is down delays the others' answers.

@@ -171,7 +171,7 @@ func (m *Members) answerCalls(conn net.Conn, h mux.Hello) {
 		case mux.FrameCall:
 			method, waitMS, payload, err := mux.ParseRequest(f.Payload)
 			if err != nil {
-				m.log.Warn("call connection", "peer", m.Name(h.Node), "error", err)
+				m.log.Warn("invalid frame from another node; closing the connection", "peer", m.Name(h.Node), "error", err)
 				return
 			}
 			room <- struct{}{}
@@ -185,7 +185,7 @@ func (m *Members) answerCalls(conn net.Conn, h mux.Hello) {
 				send(head[:], []byte{byte(status)}, answer)
 			})
 		default:
-			m.log.Warn("call connection", "peer", m.Name(h.Node), "error", mux.ErrFrameType, "type", f.Type)
+			m.log.Warn("invalid frame from another node; closing the connection", "peer", m.Name(h.Node), "error", mux.ErrFrameType, "type", f.Type)
 			return
 		}
 	}

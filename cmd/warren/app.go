@@ -223,7 +223,7 @@ func (a *app) reset(context.Context, string) (string, error) {
 	text, err := a.resetEmpty("")
 	if errors.Is(err, datadir.ErrMember) {
 		a.keptData = true
-		return "Not reset: the node is a member of a cluster and keeps its data. Only join_cluster with the same cluster may follow.", nil
+		return "Not reset: the node is a member of a cluster and keeps its data. Run join_cluster with the same cluster next.", nil
 	}
 	return text, err
 }
@@ -294,7 +294,7 @@ func (a *app) awaitCluster(ctx context.Context, name, addr string) (string, erro
 		case err == nil && cluster != "":
 			return cluster, nil
 		case first:
-			a.cfg.Logger.Info("waiting for the node to join", "name", name, "addr", addr, "err", err)
+			a.cfg.Logger.Info("join_cluster is waiting for the other node", "name", name, "addr", addr, "err", err)
 		}
 		select {
 		case <-time.After(knockPause):

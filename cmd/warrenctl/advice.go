@@ -9,7 +9,7 @@ import (
 
 // appAdvice is for warrenctl only: under RabbitMQ's names, see appCommands.
 var appAdvice = []alternative{
-	{"stop_app,start_app", "a node is its process: stop it ('warrenctl stop', or what runs it) and start it again with 'warren serve'."},
+	{"stop_app,start_app", "stop the node's process with 'warrenctl stop' or your service manager, and start it again with 'warren serve'."},
 	{"reset,force_reset", "stop the node, run 'warren reset --data-dir DIR' and start it with --join: it comes back as a new node, " +
 		"and the leader removes the old one."},
 	{"join_cluster", "start a node with an empty data directory and --join HOST:7900 of any member: it joins by itself."},
@@ -25,7 +25,7 @@ var advice = []alternative{
 	{"rotate_logs", "the log goes to the standard error: journald, the container's runtime or a tool like logrotate keeps and rotates it."},
 	{"set_vm_memory_high_watermark,set_disk_free_limit", "change memory_high_watermark or disk_free_limit in the file of settings and run 'warrenctl reload': they hold after a restart too."},
 	{"log_tail,log_tail_stream,log_location", "the log goes to the standard error: 'journalctl -fu warren' or 'docker logs -f' shows it."},
-	{"eval_file,exec,remote_shell", "there is no Erlang in this broker. 'warrenctl observer' and /api/debug/pprof look into a node."},
+	{"eval_file,exec,remote_shell", "there is no Erlang in this broker. Inspect a node with 'warrenctl observer' or /api/debug/pprof."},
 	{"erlang_version,erlang_cookie_hash,erlang_cookie_sources,command_line_arguments,os_env,schema_info,code_path", "there is no Erlang in this broker. " +
 		"'warrenctl environment' shows the settings of a node, 'warrenctl server_version' its version."},
 	{"stream_status", "every stream is on every node: 'warrenctl cluster_status' shows the nodes, 'warrenctl list_queues' the streams."},
@@ -54,9 +54,9 @@ func (o *options) adviceCommands() []*cobra.Command {
 	for _, a := range list {
 		for _, name := range strings.Split(a.names, ",") {
 			all = append(all, &cobra.Command{
-				Use: name, Short: "Not here: " + a.instead, Hidden: true, DisableFlagParsing: true,
+				Use: name, Short: "Not supported: " + a.instead, Hidden: true, DisableFlagParsing: true,
 				RunE: func(*cobra.Command, []string) error {
-					e := usageError("%s has no meaning here", name).(*exitError)
+					e := usageError("%s is not supported", name).(*exitError)
 					e.hint = "Instead: " + a.instead
 					return e
 				},

@@ -37,7 +37,7 @@ func (o *options) appCommands() []*cobra.Command {
 	start.PreRun = o.defaultTimeout(startAppTime)
 	return []*cobra.Command{
 		o.appCommand("stop_app", "stop_app", "Stop the node, but not its process", "Stopping the node"),
-		o.appCommand("reset", "reset", "Make a stopped node a new one, unless it holds messages or is a member", "Resetting the node"),
+		o.appCommand("reset", "reset", "Reset a stopped node, unless it holds messages or belongs to a cluster", "Resetting the node"),
 		o.appCommand("force_reset", "reset", "The same as reset", "Resetting the node"),
 		join, start,
 	}
@@ -63,7 +63,7 @@ func (o *options) appCommand(use, route, short, banner string) *cobra.Command {
 			select {
 			case <-time.After(awaitPoll):
 			case <-ctx.Done():
-				return &exitError{code: exitUnavailable, err: errors.New("no rabbitmq-server runs on this machine"),
+				return &exitError{code: exitUnavailable, err: errors.New("rabbitmq-server is not running on this machine"),
 					hint: "Start it first, and run this command as root or as the server's user."}
 			}
 		}
@@ -100,7 +100,7 @@ func (o *options) useControlSocket(ctx context.Context) bool {
 }
 
 func (o *options) awaitNodesCommand() *cobra.Command {
-	cmd := o.command("await_online_nodes COUNT", "Wait until at least COUNT nodes of the cluster run", cobra.ExactArgs(1), func(ctx context.Context, args []string) error {
+	cmd := o.command("await_online_nodes COUNT", "Wait until at least COUNT nodes of the cluster are running", cobra.ExactArgs(1), func(ctx context.Context, args []string) error {
 		want, err := strconv.Atoi(args[0])
 		if err != nil || want < 1 {
 			return usageError("COUNT must be a number of nodes, not %q", args[0])
@@ -118,7 +118,7 @@ func (o *options) awaitNodesCommand() *cobra.Command {
 				if running >= want {
 					return nil
 				}
-				last = fmt.Sprintf("%d of %d nodes run", running, want)
+				last = fmt.Sprintf("%d of %d nodes are running", running, want)
 			} else if ctx.Err() == nil && !unavailable(err) {
 				return err
 			}
@@ -141,7 +141,7 @@ func (o *options) evalCommand() *cobra.Command {
 	cmd := o.command("eval EXPRESSION", "Answer "+clusterSizeProbe, cobra.ArbitraryArgs, func(ctx context.Context, args []string) error {
 		if strings.TrimSpace(strings.Join(args, " ")) != clusterSizeProbe {
 			return &exitError{code: exitUsage, err: errors.New("eval is not supported: there is no Erlang in this broker"),
-				hint: "Instead: 'warrenctl observer' and /api/debug/pprof look into a node."}
+				hint: "Instead: inspect a node with 'warrenctl observer' or /api/debug/pprof."}
 		}
 		answer, err := o.ask(ctx, o.nodes[0], checkPath("reached-target-cluster-size"))
 		if err == nil {

@@ -94,7 +94,7 @@ func TestStop(t *testing.T) {
 // TestAdvice checks that commands that make no sense here say what does, whatever follows them.
 func TestAdvice(t *testing.T) {
 	code, out, errs := run("join_cluster", "--ram", "rabbit@a")
-	if code != 64 || out != "" || !strings.HasPrefix(errs, "Error: join_cluster has no meaning here\nInstead: start a node") {
+	if code != 64 || out != "" || !strings.HasPrefix(errs, "Error: join_cluster is not supported\nInstead: start a node") {
 		t.Errorf("%d %q %q", code, out, errs)
 	}
 	var names []string

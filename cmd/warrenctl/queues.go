@@ -78,8 +78,8 @@ func (o *options) unresponsiveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: l.name + " [COLUMN...]", Short: "List queues that do not answer: all of them while the cluster has no leader", ValidArgs: l.names(),
 	}
-	cmd.Flags().Bool("local", false, "has no meaning here: every queue is on every node")
-	cmd.Flags().Int("queue-timeout", 15, "has no meaning here: `N` seconds to wait for each")
+	cmd.Flags().Bool("local", false, "ignored: every queue is on every node")
+	cmd.Flags().Int("queue-timeout", 15, "ignored: `N` seconds to wait for each")
 	cmd.RunE = o.run(func(ctx context.Context, _ *cobra.Command, args []string) error {
 		columns, err := l.choose(args)
 		if err != nil {
