@@ -122,7 +122,7 @@ func (f *Formation) Step(ctx context.Context) (waits string, founded bool) {
 	case f.Expect <= 1:
 		return "a cluster to join: none is in sight at " + strings.Join(f.Join, ", "), false
 	case len(fresh) < f.Expect:
-		return fmt.Sprintf("%d more nodes with --expect %d to form a cluster", f.Expect-len(fresh), f.Expect), false
+		return fmt.Sprintf("%d more node(s) with --expect %d to form a cluster", f.Expect-len(fresh), f.Expect), false
 	case fresh[0] != f.Node:
 		return "node " + f.nodes.Name(fresh[0]) + " to form the cluster", false
 	}
