@@ -81,8 +81,8 @@ func (m Method[Q, A]) AskEach(ctx context.Context, nodes Nodes, log *slog.Logger
 			a, err := m.Ask(ctx, nodes, node.ID, q)
 			if err != nil {
 				level := slog.LevelWarn
-				if ctx.Err() != nil || errors.Is(err, cluster.ErrUnreachable) || errors.Is(err, cluster.ErrClosed) {
-					level = slog.LevelDebug // package cluster reports a lost node once
+				if ctx.Err() != nil || errors.Is(err, cluster.ErrUnreachable) || errors.Is(err, cluster.ErrClosed) || errors.Is(err, cluster.ErrNotMember) {
+					level = slog.LevelDebug // package cluster reports lost and joining nodes once
 				}
 				log.Log(ctx, level, "call to node failed", "method", string(m), "peer", node.Name, "err", err)
 				return
