@@ -180,6 +180,48 @@ func TestIndexLimitHolds(t *testing.T) {
 	}
 }
 
+// TestIndexOverflow lets a backlog of equal messages, which needs almost no index, fail in ways that
+// need an index entry for each message.
+func TestIndexOverflow(t *testing.T) {
+	const limit, n, round = 1 << 20, 400_000, 500
+	quorum := func(args ...wire.Field) wire.Table {
+		return append(args, wire.Field{Name: "x-queue-type", Value: "quorum"})
+	}
+	for name, test := range map[string]struct {
+		args        wire.Table
+		disposition command.Disposition
+	}{
+		"delayed retry": {quorum(
+			wire.Field{Name: "x-delayed-retry-type", Value: "all"}, wire.Field{Name: "x-delayed-retry-min", Value: int32(1e9)},
+		), command.Requeue},
+		"delivery limit": {quorum(wire.Field{Name: "x-delivery-limit", Value: int32(0)}), command.Requeue},
+		"missing dead-letter exchange": {quorum(
+			wire.Field{Name: "x-dead-letter-exchange", Value: "missing"}, wire.Field{Name: "x-overflow", Value: "reject-publish"},
+			wire.Field{Name: "x-dead-letter-strategy", Value: "at-least-once"},
+		), command.Reject},
+	} {
+		f := newFeed(t)
+		f.setLimit("max_vhost_index_memory", limit>>20)
+		f.fanOut("amq.fanout", 1, test.args)
+		f.many(n, func(int) command.Command { return publishing("to0", 0) })
+		c := consume("to0")
+		c.Prefetch = round
+		f.do(c)
+		for from := uint64(0); from < n; from += round {
+			f.do(&command.Settle{Channel: worker, From: from + 1, To: from + round, Disposition: test.disposition})
+			for f.out.AnyDue && f.out.Due <= f.m.Now() {
+				f.at(f.m.Now())
+			}
+		}
+		if used := f.m.Usage("/").Index.Used; used < limit || used > limit*8/5 {
+			t.Errorf("%s: the index has %d bytes", name, used)
+		}
+		if all := f.m.Totals(); all.Ready+all.Unacked+all.Retrying+all.Parked != n {
+			t.Errorf("%s: messages are missing: %+v", name, all)
+		}
+	}
+}
+
 // TestFanOutAfterSnapshot checks that a message pays for the chunks that it copies.
 func TestFanOutAfterSnapshot(t *testing.T) {
 	f := newDiskFeed(t)

@@ -359,6 +359,7 @@ func (q *Queue) settle(n uint64, disposition command.Disposition, why cause) {
 }
 
 // requeue makes an unacknowledged message ready at its old position, or sets it aside for a retry.
+// While the vhost's index overflows, it neither delays a message nor begins to count its tries.
 func (q *Queue) requeue(at, slot int, why cause) {
 	c := q.messages.writable(&q.store.messages, at)
 	d := c.deadline(slot)
@@ -370,17 +371,21 @@ func (q *Queue) requeue(at, slot int, why cause) {
 	delay := int64(0)
 	if why != unsent {
 		q.Requeued++
-		tries := c.triesOf(slot)
+		tries, overflows := c.triesOf(slot), q.account.Overflows()
 		if tries.Acquired++; why != lost {
 			tries.Failed++
 		}
-		q.setTries(c, slot, tries)
+		if !overflows || tries.Acquired > 1 {
+			q.setTries(c, slot, tries)
+		}
 		if limit := q.settings.DeliveryLimit; limit >= 0 && why != lost && int64(tries.Failed) > limit {
 			q.overLimit(at, slot)
 			return
 		}
 		c.redelivered.set(slot)
-		delay = q.settings.delay(why, tries)
+		if !overflows {
+			delay = q.settings.delay(why, tries)
+		}
 	}
 	size := uint64(bodySize(c, slot))
 	q.countUnacked(-1)

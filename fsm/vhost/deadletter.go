@@ -48,15 +48,19 @@ func (v *VHost) DeadLetter(d queue.Dead) {
 		*l.exceeded++
 		v.parkDead(&d)
 	case s.AtLeastOnce && !acceptedByAll(l.queues, len(d.Message.Body)):
-		d.RetryAt(v.Now + retryAfter)
+		if !v.parkOnOverflow(&d) {
+			d.RetryAt(v.Now + retryAfter)
+		}
 	case l.message == nil:
 		d.Remove()
 	case v.congested():
-		d.AwaitRoom()
+		if !v.parkOnOverflow(&d) {
+			d.AwaitRoom()
+		}
 	case !v.mayForward(q, &l.plan, l.message):
 		if q.Deleted() {
 			v.parkDead(&d) // so that an operator can purge it
-		} else {
+		} else if !v.parkOnOverflow(&d) {
 			d.AwaitRoom()
 		}
 	default:
@@ -71,6 +75,17 @@ func (v *VHost) DeadLetter(d queue.Dead) {
 	if q.Deleted() {
 		v.Acted(q)
 	}
+}
+
+// parkOnOverflow parks a dead message that would have to wait, if the vhost's index overflows. A
+// parked message adds nothing to the index. It reports whether it parked the message.
+func (v *VHost) parkOnOverflow(d *queue.Dead) bool {
+	if !v.Account.Overflows() {
+		return false
+	}
+	v.Seen.ParkedIndex++
+	v.parkDead(d)
+	return true
 }
 
 // parkDead parks a dead message in its own queue, if that still exists.

@@ -10,8 +10,8 @@ type Seen struct {
 	// Messages that went to a dead-letter exchange, by the reason.
 	Expired, Rejected, MaxLen, TooOften uint64
 	// Messages that were parked, by the limit that they exceeded: limit.CommandCost or a limit on
-	// shape, limit.DeathHistory, limit.DeadLetterCopies.
-	ParkedCost, ParkedHistory, ParkedCopies uint64
+	// shape, limit.DeathHistory, limit.DeadLetterCopies, limit.IndexMemory.
+	ParkedCost, ParkedHistory, ParkedCopies, ParkedIndex uint64
 
 	TooCostly    uint64 // publishes and transactions that exceeded limit.CommandCost
 	ShortReplays uint64 // new bindings that got only the newest part of a history

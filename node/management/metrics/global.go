@@ -64,6 +64,7 @@ func deadLetterFamily(s *scrape) {
 	s.counter("global_messages_parked_total", parked, seen.ParkedCost, "limit", limit.All[limit.CommandCost].Name)
 	s.counter("global_messages_parked_total", parked, seen.ParkedHistory, "limit", limit.All[limit.DeathHistory].Name)
 	s.counter("global_messages_parked_total", parked, seen.ParkedCopies, "limit", limit.All[limit.DeadLetterCopies].Name)
+	s.counter("global_messages_parked_total", parked, seen.ParkedIndex, "limit", limit.All[limit.IndexMemory].Name)
 	s.counter("global_commands_too_costly_total", "Publishes and transactions that exceeded max_command_cost; on the leader only", seen.TooCostly)
 	s.counter("global_history_replays_truncated_total",
 		"New bindings that got only the newest part of a recent history; on the leader only", seen.ShortReplays)

@@ -38,6 +38,7 @@ func addSeen(sum, now, before *fsm.Seen) {
 	sum.TooOften += growth(now.TooOften, before.TooOften)
 	sum.ParkedCost += growth(now.ParkedCost, before.ParkedCost)
 	sum.ParkedHistory += growth(now.ParkedHistory, before.ParkedHistory)
+	sum.ParkedIndex += growth(now.ParkedIndex, before.ParkedIndex)
 	sum.ParkedCopies += growth(now.ParkedCopies, before.ParkedCopies)
 	sum.TooCostly += growth(now.TooCostly, before.TooCostly)
 	sum.ShortReplays += growth(now.ShortReplays, before.ShortReplays)
