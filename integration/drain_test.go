@@ -144,9 +144,12 @@ func TestGrowAndShrink(t *testing.T) {
 	if out, err := first.tryCtl("await_online_quorum_plus_one", "-t", "0.5"); err == nil || !strings.Contains(out, "time is up") {
 		t.Errorf("await: %v\n%s", err, out)
 	}
-	if out := first.ctl(t, "cluster_status"); !strings.Contains(out, "Node: "+c.nodes[1].Name+", status: marked for maintenance") {
-		t.Errorf("cluster_status:\n%s", out)
-	}
+	eventually(t, "the drained node in cluster_status", func() error { // other nodes learn it by gossip
+		if out := first.ctl(t, "cluster_status"); !strings.Contains(out, "Node: "+c.nodes[1].Name+", status: marked for maintenance") {
+			return fmt.Errorf("cluster_status:\n%s", out)
+		}
+		return nil
+	})
 	first.ctl(t, "revive", c.nodes[1].Name)
 	c.nodes[1].waitReady(t)
 	first.ctl(t, "await_online_quorum_plus_one")

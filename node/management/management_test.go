@@ -182,6 +182,8 @@ func (b *broker) History(_ context.Context, q statistics.Query) map[string]stati
 		return nil
 	}
 	all := map[string]statistics.Answer{"id1": b.server.History(q)}
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	for id, a := range b.histories {
 		all[id] = a
 	}

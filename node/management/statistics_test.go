@@ -92,7 +92,9 @@ func TestClusterRates(t *testing.T) {
 		other := statistics.Answer{Now: make([]uint64, 26), Rates: make([]float64, 26)}
 		other.Now[0], other.Rates[0] = 40, 2    // publish
 		other.Now[18], other.Rates[18] = 77, 77 // messages, which all nodes count alike
+		a.mu.Lock()
 		a.histories = map[string]statistics.Answer{"id2": other}
+		a.mu.Unlock()
 		a.do("GET", "/api/overview?msg_rates_age=5&msg_rates_incr=5&lengths_age=5&lengths_incr=5", "", 200, `{
 			"message_stats":{"publish":190,"publish_details":{"rate":12,"samples":[{"sample":150},{"sample":100}]},
 				"deliver_get":26,"deliver_get_details":{"rate":3,"samples":[{"sample":26},{"sample":11}]}},
@@ -116,7 +118,9 @@ func TestPastRatesOutliveANode(t *testing.T) {
 			return map[string]statistics.Answer{"id2": {Started: process, Now: []uint64{n}}}
 		}
 		for i, other := range []map[string]statistics.Answer{published(1, 100), published(1, 150), nil, nil, published(2, 180), published(2, 200)} {
+			a.mu.Lock()
 			a.histories = other
+			a.mu.Unlock()
 			if i == 0 {
 				go a.server.Run(ctx)
 				time.Sleep(2 * time.Second)
