@@ -61,7 +61,7 @@ GOTEST = go test -vet=off
 INTEGRATION = WARREN_BIN='$(CURDIR)/bin' $(GOTEST) -count=1 -timeout 25m -p 1 -parallel 4
 
 .PHONY: test
-test: unit build ## tests that need only Go, real clusters included; about five minutes
+test: unit build ## tests that need only Go, real clusters included; about six minutes
 	@echo go test ./integration/..., without the extended tests
 	@$(INTEGRATION) -skip $(EXTENDED) ./integration/...
 
