@@ -52,7 +52,6 @@ func docSteps(text string) (steps []docStep) {
 // a machine of their own, stop what others use, or take long.
 var shownElsewhere = []struct{ document, command, test string }{
 	{"README.md", `warren demo`, "TestDemo"},
-	{"README.md", `^bin/warren serve`, "TestFormation"},
 	{"README.md", `^docker compose`, "TestCompose"},
 	{"compose.md", `^docker build`, "TestRabbitMQImage"},
 	{"install.md", `^(make release|sha256sum)`, "TestRelease"},

@@ -311,7 +311,7 @@ func (s *podSet) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// run starts pods, and restarts those that end, until all are ready.
+// run starts pods, and restarts any that exit, until all are ready.
 func (s *podSet) run(t *testing.T, pods ...*node) {
 	t.Helper()
 	eventually(t, "the pods are ready", func() (err error) {

@@ -99,7 +99,7 @@ func TestVHostFillsItsShareOfTheDisk(t *testing.T) {
 }
 
 // TestVHostsFillTheirSharesOfMemory has a small watermark, to be fast. It also passes with 614MiB,
-// that of a node with 1 GiB.
+// the watermark of a node with 1 GiB.
 func TestVHostsFillTheirSharesOfMemory(t *testing.T) {
 	t.Parallel()
 	n := startCluster(t, 1, "--memory-high-watermark", "256MiB").node(0)

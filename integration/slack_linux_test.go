@@ -12,7 +12,7 @@ import (
 	"warren/integration/harness"
 )
 
-// TestRelaxTimers wants each thread of a node to have a timer slack of 2 ms, also those that started
+// TestRelaxTimers expects a timer slack of 2 ms on every thread of a node, even if it started
 // before main. Only root may read the slack of another process.
 func TestRelaxTimers(t *testing.T) {
 	t.Parallel()

@@ -112,7 +112,7 @@ func (ch *channel) touch() {
 }
 
 // countLists updates the memory of the channel's lists of deliveries. The machine does not limit
-// those of streams, or those that it has requeued as overdue.
+// stream deliveries, or overdue deliveries that it has requeued.
 func (ch *channel) countLists() {
 	entries := cap(ch.unacked.items)
 	if ch.tx != nil {

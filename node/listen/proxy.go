@@ -129,13 +129,13 @@ func readProxyHeader(from io.Reader, peer net.Addr) (client net.Addr, unread []b
 	default:
 		client = proxiedClient(header, peer)
 	}
-	unread, _ = r.Peek(r.Buffered()) // these bytes are there
+	unread, _ = r.Peek(r.Buffered()) // cannot fail for buffered bytes
 	return client, bytes.Clone(unread), nil
 }
 
 // proxiedClient returns the address for a header. It is never a loopback address, so no code that
-// sees it can take a proxied client for a local one. A header without a usable address, as that
-// of a health check, stands for the balancer. A balancer on this machine becomes 0.0.0.0.
+// sees it can take a proxied client for a local one. If the header has no usable address, as in a
+// health check, it returns the balancer's. A balancer on this machine becomes 0.0.0.0.
 func proxiedClient(header *proxyproto.Header, peer net.Addr) net.Addr {
 	client := addrPortOf(peer)
 	if source, _, ok := header.TCPAddrs(); ok && header.Command.IsProxy() {

@@ -1,6 +1,6 @@
 // The login, and the settings in this browser. The password is in sessionStorage, and a new tab gets
 // it from an open one. localStorage holds only the time of the login: removing it logs out all tabs,
-// also those that the browser has suspended.
+// including suspended ones.
 
 const loginKey = `warren.login:${new URL(".", document.baseURI).pathname}`; // a proxy may serve several clusters on one host
 const loginHours = 8;
@@ -50,7 +50,7 @@ function adopt(kept) {
 
 const stored = () => ({ ...login, user: session.user, authorization: session.authorization, vhost: session.vhost });
 
-// restore finds the login of this tab, or else that of another one.
+// restore finds this tab's login, or asks another tab for it.
 export async function restore() {
   try {
     if (adopt(JSON.parse(read(sessionStorage, loginKey)))) return;
