@@ -67,9 +67,8 @@ func (o *options) exportCommand() *cobra.Command {
 			_, err = o.out.Write(indented.Bytes())
 			return err
 		}
-		// Definitions have password hashes. Writing in place keeps a pipe, a device or a mounted file.
-		if err := os.WriteFile(args[0], indented.Bytes(), 0o600); err != nil {
-			return dataError("could not write to file %s: %w", args[0], errors.Unwrap(err))
+		if err := outfile.WriteInPlace(args[0], indented.Bytes()); err != nil {
+			return asWriteError(args[0], err)
 		}
 		return nil
 	}

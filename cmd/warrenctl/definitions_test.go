@@ -29,6 +29,13 @@ func TestDefinitionVerbs(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.expect(t, []string{"import_definitions", "-q", file}, 65, "", "Error: the definitions are no JSON\n")
+	if err := os.Chmod(file, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	f.expect(t, []string{"export_definitions", "-q", file}, 0, "", "")
+	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("the export has password hashes, and mode %v: %v", info.Mode(), err)
+	}
 }
 
 // TestExportForRabbitMQ leaves out users that RabbitMQ could not log in, and their permissions.

@@ -2,6 +2,7 @@ package outfile
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -68,9 +69,33 @@ func TestRedirectedStreams(t *testing.T) {
 			t.Errorf("IsStdout(%q) = %v", name, got)
 		}
 	}
-	for _, name := range []string{stderr, redirect(&os.Stdin, "in")} {
-		if err := Write(name, func(io.Writer) error { return nil }); !errors.Is(err, ErrSpecial) {
-			t.Errorf("writing to %s: %v", name, err)
+	var third *os.File
+	redirect(&third, "third")
+	for _, name := range []string{stderr, redirect(&os.Stdin, "in"), fmt.Sprint("/dev/fd/", third.Fd())} {
+		if err := Write(name, func(io.Writer) error { return nil }); !errors.Is(err, ErrOpen) {
+			t.Errorf("Write(%s): %v", name, err)
 		}
+		if err := WriteInPlace(name, nil); !errors.Is(err, ErrOpen) {
+			t.Errorf("WriteInPlace(%s): %v", name, err)
+		}
+	}
+}
+
+func TestWriteInPlaceKeepsPipe(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "pipe")
+	if err := errors.Join(syscall.Mkfifo(name, 0o600), os.Chmod(name, 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	pipe, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer pipe.Close()
+	if err := WriteInPlace(name, []byte("new")); err != nil {
+		t.Fatal(err)
+	}
+	b, err := io.ReadAll(pipe)
+	if info, _ := os.Stat(name); string(b) != "new" || info.Mode() != fs.ModeNamedPipe|0o644 {
+		t.Errorf("read %q from %v: %v", b, info.Mode(), err)
 	}
 }
