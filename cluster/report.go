@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"warren/cluster/events"
@@ -18,6 +19,8 @@ type reporter struct {
 	wake chan struct{}
 
 	peers map[string]*peer // the members, this node included
+
+	stopping sync.Map // member id → the number of its last process that announced an orderly stop
 
 	leader     Leader    // the last one reported
 	leaderless time.Time // since when there is no leader with a majority; zero if there is one
@@ -54,6 +57,10 @@ func (r *reporter) leaderChanged() {
 	default:
 	}
 }
+
+// ExpectStop records that the running process of a member stops on request. Its end is then
+// reported as a stop, without a warning. It affects only the log and the events.
+func (c *Cluster) ExpectStop(id string) { c.reporter.stopping.Store(id, c.judge.View(id).Process) }
 
 func (r *reporter) run() {
 	tick := r.c.cfg.Pulse.Every(r.c.cfg.Timing.Heartbeat / 2)
@@ -116,6 +123,7 @@ func (r *reporter) checkMembers() {
 			continue
 		}
 		delete(r.peers, id)
+		r.stopping.Delete(id)
 		if wasMember {
 			r.c.log.Info("node removed", "peer", r.emit(events.Removed, id, events.Event{}).Node, "peer_id", id)
 		}
@@ -132,8 +140,8 @@ func (r *reporter) checkMembers() {
 	}
 }
 
-// checkPeer reports that a member is lost or has returned. A leader that was deposed for its
-// silence is lost at once, so that the cause of an election comes before its result.
+// checkPeer reports that a member has stopped, is lost or has returned. A leader that was deposed
+// for its silence is lost at once, so that the cause of an election comes before its result.
 func (r *reporter) checkPeer(now time.Time, id string, deposed bool) {
 	p, v, t := r.peers[id], r.c.judge.View(id), r.c.cfg.Timing
 	// Pings are a second apart, but a leader also sends a sign of life at each beat.
@@ -141,6 +149,10 @@ func (r *reporter) checkPeer(now time.Time, id string, deposed bool) {
 	deposed = deposed && v.Led >= v.Followed && silence >= t.Heartbeat*agrees/4
 	lose := func(since time.Time, reason string) {
 		p.lost, p.lostAt, p.since = true, r.c.judge.Now(), since
+		if process, _ := r.stopping.Load(id); process == cmp.Or(p.process, v.Process) {
+			r.c.log.Info("node stopped on request", "peer", r.emit(events.Stopped, id, events.Event{}).Node)
+			return
+		}
 		r.c.log.Warn("node lost", "peer", r.emit(events.Lost, id, events.Event{Detail: reason}).Node, "reason", reason)
 	}
 	const ended = "its process has ended"

@@ -23,7 +23,7 @@ func TestFailoverIsLegible(t *testing.T) {
 	logged := func(n *node, pattern string) {
 		t.Helper()
 		eventually(t, "a line in the log of "+n.Name, func() error {
-			if !slices.ContainsFunc(n.Lines(), regexp.MustCompile(pattern).MatchString) {
+			if !regexp.MustCompile(pattern).MatchString(strings.Join(n.Lines(), "\n")) {
 				return fmt.Errorf("no %s in\n%s", pattern, n.LogTail())
 			}
 			return nil
@@ -68,6 +68,7 @@ func TestFailoverIsLegible(t *testing.T) {
 	c.waitReady(t)
 	hasLeader("1")
 	logged(last, `msg="node returned" .*peer=`+old.Name)
+	logged(last, `msg="node returned" .*peer=`+second.Name)
 	history(old, old.Name+" started", old.Name+" is lost", last.Name+" has no leader", old.Name+" returned")
 
 	// The other nodes remember what only the stopped node knew.
@@ -75,7 +76,14 @@ func TestFailoverIsLegible(t *testing.T) {
 	history(last, second.Name+" is drained")
 	logged(last, second.Name+" is drained")
 	second.stop(t)
-	history(last, second.Name+" is drained", second.Name+" is stopping")
+	history(last, second.Name+" is drained", second.Name+" is stopping", second.Name+" stopped")
+
+	// An orderly stop is no warning, but a crash of the next process is.
+	afterStop := `INFO msg="node stopped on request" .*peer=` + second.Name + `(?s:.*)`
+	second.start(t)
+	logged(last, afterStop+`msg="node returned" .*peer=`+second.Name)
+	second.kill(t)
+	logged(last, afterStop+`WARN msg="node lost" .*peer=`+second.Name)
 }
 
 // TestAlertRules runs the unit tests of the alerts.

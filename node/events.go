@@ -59,6 +59,9 @@ func (n *Node) announceStop(ctx context.Context) {
 // answerAnnounce records what another node reports about itself.
 func (n *Node) answerAnnounce(_ context.Context, e events.Event) (none calls.None, err error) {
 	n.journal.Add(e)
+	if e.Kind == events.Stopping && e.Detail == "" { // a detail is the failure that stops the node
+		n.cluster.ExpectStop(e.NodeID)
+	}
 	n.log.Info("cluster event", "event", e.Text())
 	return none, nil
 }

@@ -19,6 +19,7 @@ const (
 	NoLeader   Kind = "no_leader"   // Node has had no leader with a majority for some seconds
 	LeaderBack Kind = "leader_back" // Node has its leader again, without an election
 	Lost       Kind = "node_lost"
+	Stopped    Kind = "node_stopped" // in place of Lost, after an orderly stop
 	Returned   Kind = "node_returned"
 	Joined     Kind = "node_joined"
 	Removed    Kind = "node_removed"
@@ -90,6 +91,8 @@ func (e Event) Text() string {
 		what = "has a leader again" + after(" after %v")
 	case Lost:
 		what = "is lost"
+	case Stopped:
+		what = "stopped"
 	case Returned:
 		what = "returned" + after(" after %v")
 	case Joined:
@@ -139,7 +142,7 @@ func Merge(journals ...[]Event) []Event {
 		case Leader:
 			k.n = int64(e.Term)
 		case Joined, Removed: // an id never joins twice
-		case Lost, Returned:
+		case Lost, Stopped, Returned:
 			unique = false
 		case AlarmRaised, AlarmCleared:
 			k.node, k.n = e.NodeID+e.Detail, e.Time

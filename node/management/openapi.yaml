@@ -2599,7 +2599,7 @@ components:
       required: [timestamp, kind, severity, text, node, node_id, seen_by]
       properties:
         timestamp: {type: integer, description: 'Milliseconds since the Unix epoch, on the clock of the first observer'}
-        kind: {type: string, enum: [leader, no_leader, leader_back, node_lost, node_returned, node_joined, node_removed, node_started, node_stopping, node_paused, node_drained, node_revived, alarm_raised, alarm_cleared]}
+        kind: {type: string, enum: [leader, no_leader, leader_back, node_lost, node_returned, node_joined, node_removed, node_started, node_stopping, node_stopped, node_paused, node_drained, node_revived, alarm_raised, alarm_cleared]}
         severity: {type: string, enum: [info, warning]}
         text: {type: string, description: 'The event in one line, for people'}
         node: {type: string}
