@@ -180,44 +180,81 @@ func TestIndexLimitHolds(t *testing.T) {
 	}
 }
 
-// TestIndexOverflow lets a backlog of equal messages, which needs almost no index, fail in ways that
-// need an index entry for each message.
+func quorum(args ...wire.Field) wire.Table {
+	return append(args, wire.Field{Name: "x-queue-type", Value: "quorum"})
+}
+
+var delayedRetry = quorum(wire.Field{Name: "x-delayed-retry-type", Value: "all"}, wire.Field{Name: "x-delayed-retry-min", Value: int32(1e9)})
+
+// overflowLimit is the index limit of failBacklog.
+const overflowLimit = 1 << 20
+
+// failBacklog fills the queue "to0" with n equal messages, which need almost no index. A consumer
+// then fails each of them once, faster than ticks finish the work. It returns the index's peak.
+func (f *feed) failBacklog(n int, args wire.Table, d command.Disposition) (peak int64) {
+	f.setLimit("max_vhost_index_memory", overflowLimit>>20)
+	f.fanOut("amq.fanout", 1, args)
+	f.many(n, func(int) command.Command { return publishing("to0", 0) })
+	c := consume("to0")
+	c.Prefetch = 1000
+	f.do(c)
+	for round, settled := 0, 0; settled < n; round++ {
+		q, _ := f.m.Queue("/", "to0")
+		if q.Unacked == 0 || round%4 == 0 {
+			f.at(f.m.Now() + 1)
+		}
+		if q.Unacked > 0 {
+			f.do(&command.Settle{Channel: worker, From: uint64(settled + 1), To: uint64(settled + q.Unacked), Disposition: d})
+			settled += q.Unacked
+		}
+		peak = max(peak, f.m.Usage("/").Index.Used)
+	}
+	f.do(&command.Cancel{Channel: worker, Tag: c.Tag})
+	return peak
+}
+
+// TestIndexOverflow lets a backlog fail in ways that need an index entry for each message.
 func TestIndexOverflow(t *testing.T) {
-	const limit, n, round = 1 << 20, 400_000, 500
-	quorum := func(args ...wire.Field) wire.Table {
-		return append(args, wire.Field{Name: "x-queue-type", Value: "quorum"})
+	const n = 400_000
+	toTTL := wire.Field{Name: "x-dead-letter-exchange", Value: "amq.direct"}
+	atLeastOnce := func(exchange wire.Field) wire.Table {
+		return quorum(exchange, wire.Field{Name: "x-overflow", Value: "reject-publish"}, wire.Field{Name: "x-dead-letter-strategy", Value: "at-least-once"})
 	}
 	for name, test := range map[string]struct {
 		args        wire.Table
 		disposition command.Disposition
 	}{
-		"delayed retry": {quorum(
-			wire.Field{Name: "x-delayed-retry-type", Value: "all"}, wire.Field{Name: "x-delayed-retry-min", Value: int32(1e9)},
-		), command.Requeue},
-		"delivery limit": {quorum(wire.Field{Name: "x-delivery-limit", Value: int32(0)}), command.Requeue},
-		"missing dead-letter exchange": {quorum(
-			wire.Field{Name: "x-dead-letter-exchange", Value: "missing"}, wire.Field{Name: "x-overflow", Value: "reject-publish"},
-			wire.Field{Name: "x-dead-letter-strategy", Value: "at-least-once"},
-		), command.Reject},
+		"delayed retry":                {delayedRetry, command.Requeue},
+		"delivery limit":               {quorum(wire.Field{Name: "x-delivery-limit", Value: int32(0)}), command.Requeue},
+		"missing dead-letter exchange": {atLeastOnce(wire.Field{Name: "x-dead-letter-exchange", Value: "missing"}), command.Reject},
+		"dead letters with a TTL":      {wire.Table{toTTL}, command.Reject},
+		"at least once with a TTL":     {atLeastOnce(toTTL), command.Reject},
 	} {
 		f := newFeed(t)
-		f.setLimit("max_vhost_index_memory", limit>>20)
-		f.fanOut("amq.fanout", 1, test.args)
-		f.many(n, func(int) command.Command { return publishing("to0", 0) })
-		c := consume("to0")
-		c.Prefetch = round
-		f.do(c)
-		for from := uint64(0); from < n; from += round {
-			f.do(&command.Settle{Channel: worker, From: from + 1, To: from + round, Disposition: test.disposition})
-			for f.out.AnyDue && f.out.Due <= f.m.Now() {
-				f.at(f.m.Now())
-			}
-		}
-		if used := f.m.Usage("/").Index.Used; used < limit || used > limit*8/5 {
-			t.Errorf("%s: the index has %d bytes", name, used)
+		f.do(&command.QueueDeclare{VHost: "/", Name: "dead", Args: ttl(1e9)},
+			&command.Bind{Binding: command.Binding{VHost: "/", Source: "amq.direct", Destination: "dead", Key: "to0"}})
+		if peak := f.failBacklog(n, test.args, test.disposition); peak < overflowLimit || peak > overflowLimit*8/5 {
+			t.Errorf("%s: the index had %d bytes", name, peak)
 		}
 		if all := f.m.Totals(); all.Ready+all.Unacked+all.Retrying+all.Parked != n {
 			t.Errorf("%s: messages are missing: %+v", name, all)
+		}
+	}
+}
+
+// TestOverflowEndsPoisonLoops requeues a message whose tries an overflowing index cannot count.
+func TestOverflowEndsPoisonLoops(t *testing.T) {
+	f := newFeed(t)
+	f.do(&command.QueueDeclare{VHost: "/", Name: "poison", Args: quorum()}, publishing("poison", 0))
+	f.failBacklog(200_000, delayedRetry, command.Requeue)
+	before := f.m.Seen().ParkedIndex
+	c := consume("poison")
+	c.Conn++
+	f.do(c)
+	for n, want := range []int{0, 1} {
+		f.do(&command.Settle{Channel: c.Channel, To: uint64(n + 1), Disposition: command.Requeue})
+		if q, _ := f.m.Queue("/", "poison"); q.Parked != want || q.Unacked != 1-want || f.m.Seen().ParkedIndex != before+uint64(want) {
+			t.Errorf("after %d requeues: %d parked, %d unacknowledged", n+1, q.Parked, q.Unacked)
 		}
 	}
 }

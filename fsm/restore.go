@@ -46,7 +46,7 @@ func (m *Machine) replace(r io.Reader, magic string, messages func(*loader, *que
 
 func (m *Machine) adopt(s state) {
 	m.state.drop()
-	s.shared.Seen = m.shared.Seen
+	s.shared.Seen, s.shared.Store.ParkedIndex = m.shared.Seen, m.shared.Store.ParkedIndex
 	m.state = s
 	m.parameterChanges++
 	m.shared.Store.SetLimit(m.limit)

@@ -239,7 +239,11 @@ func (m *Machine) Totals() (t Totals) {
 }
 
 // Seen returns what has happened since the process began.
-func (m *Machine) Seen() Seen { return m.shared.Seen }
+func (m *Machine) Seen() Seen {
+	seen := m.shared.Seen
+	seen.ParkedIndex = m.shared.Store.ParkedIndex
+	return seen
+}
 
 // VHosts returns the names of all vhosts, sorted.
 func (m *Machine) VHosts() []string { return sorted.Keys(m.vhosts) }

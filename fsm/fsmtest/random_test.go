@@ -30,6 +30,7 @@ var (
 	held   atomic.Int64 // deliveries that MQTT clients found unsettled when they returned
 	late   atomic.Int64 // results of commands that had waited
 	sought atomic.Int64 // offsets of streams that were read from disk
+	parked atomic.Int64 // messages that an overflowing index could not count
 )
 
 // TestRandom applies random entries, checks the invariants after each, and that a
@@ -51,6 +52,9 @@ func TestRandom(t *testing.T) {
 		}
 		if sought.Load() == 0 {
 			t.Error("no stream was read from disk")
+		}
+		if parked.Load() == 0 {
+			t.Error("no index overflowed")
 		}
 		if held.Load() == 0 {
 			t.Error("no MQTT client found an unsettled delivery when it returned")
@@ -150,6 +154,7 @@ func (r *run) all(steps int) error {
 		return fmt.Errorf("paged machine: %w", err)
 	}
 	unread.Add(int64(r.paged.unread))
+	parked.Add(int64(r.m.Seen().ParkedIndex))
 	reads.Add(int64(r.paged.records.Reads))
 	loads.Add(int64(r.paged.loads))
 	if len(r.replicas) == 0 && steps > 200 {

@@ -132,10 +132,21 @@ func (q *Queue) appendAside(m *command.Message) (c *page, slot int) {
 func (q *Queue) PushDying(m *command.Message) {
 	c, slot := q.appendAside(m)
 	if q.pauses(&q.store.Meter) {
-		q.setAside(c, slot, uint64(len(m.Body)), dyingFrom(q.store.now, MaxLen))
+		q.dieLater(c, slot, uint64(len(m.Body)), MaxLen)
 		return
 	}
 	q.announce(q.messages.find(c.base), slot, MaxLen)
+}
+
+// dieLater sets a message aside as dying: see setAside. It parks the message instead if the vhost's
+// index overflows.
+func (q *Queue) dieLater(c *page, slot int, size uint64, reason Reason) {
+	if q.account.Overflows() {
+		q.store.ParkedIndex++
+		q.park(c, slot, size)
+		return
+	}
+	q.setAside(c, slot, size, dyingFrom(q.store.now, reason))
 }
 
 // PushParked appends a message that is parked from the start.
@@ -153,7 +164,7 @@ func (q *Queue) end(at, slot int, reason Reason) {
 	case !q.settings.DeadLetters:
 		q.remove(at, slot)
 	case q.settings.AtLeastOnce || q.pauses(&q.store.Meter):
-		q.setAside(q.messages.writable(&q.store.messages, at), slot, size, dyingFrom(q.store.now, reason))
+		q.dieLater(q.messages.writable(&q.store.messages, at), slot, size, reason)
 	default:
 		q.chargeRead(&q.store.Meter, q.messages.chunks[at], slot)
 		q.announce(at, slot, reason)

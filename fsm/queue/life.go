@@ -202,6 +202,10 @@ func (q *Queue) overLimit(at, slot int) {
 		q.end(at, slot, TooOften)
 		return
 	}
+	q.parkUnacked(at, slot)
+}
+
+func (q *Queue) parkUnacked(at, slot int) {
 	q.countUnacked(-1)
 	c := q.messages.writable(&q.store.messages, at)
 	size := uint64(bodySize(c, slot))

@@ -359,7 +359,10 @@ func (q *Queue) settle(n uint64, disposition command.Disposition, why cause) {
 }
 
 // requeue makes an unacknowledged message ready at its old position, or sets it aside for a retry.
-// While the vhost's index overflows, it neither delays a message nor begins to count its tries.
+//
+// While the vhost's index overflows, it delays no message, and counts tries only where that needs no
+// memory. A message that it cannot count is parked on its second failure, in place of the delivery
+// limit.
 func (q *Queue) requeue(at, slot int, why cause) {
 	c := q.messages.writable(&q.store.messages, at)
 	d := c.deadline(slot)
@@ -375,11 +378,18 @@ func (q *Queue) requeue(at, slot int, why cause) {
 		if tries.Acquired++; why != lost {
 			tries.Failed++
 		}
-		if !overflows || tries.Acquired > 1 {
+		counted := !overflows || c.tries.growth(slot, triesBytes) == 0
+		if counted {
 			q.setTries(c, slot, tries)
 		}
-		if limit := q.settings.DeliveryLimit; limit >= 0 && why != lost && int64(tries.Failed) > limit {
+		switch limit := q.settings.DeliveryLimit; {
+		case limit < 0 || why == lost:
+		case int64(tries.Failed) > limit:
 			q.overLimit(at, slot)
+			return
+		case !counted && c.redelivered.has(slot):
+			q.store.ParkedIndex++
+			q.parkUnacked(at, slot)
 			return
 		}
 		c.redelivered.set(slot)

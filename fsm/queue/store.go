@@ -45,6 +45,9 @@ type Store struct {
 	// nothing, so only settles of earlier deliveries take effect. They also ignore purges, and accept
 	// messages although they are full or hold a duplicate. It is not part of a snapshot.
 	KeepAll bool
+	// ParkedIndex counts the messages that were parked because an index overflowed. It is for metrics,
+	// and not part of a snapshot.
+	ParkedIndex uint64
 
 	entry     uint64 // counts entries of the log since the store was made
 	dead      []Dead

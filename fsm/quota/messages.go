@@ -106,13 +106,14 @@ func (a *Account) MayHoldMore() bool {
 		(a.Unacked < minUnacked || a.Index-a.Index/5 < a.index().lower(a.memoryShare(a.Index)).Limit)
 }
 
-// minOverflow is the index, in bytes, up to which a vhost never overflows, however small its share.
-const minOverflow = 1 << 20
+// minOverflowPart is the divisor of the capacity for memory that gives the index up to which a vhost
+// never overflows, however small its share.
+const minOverflowPart = 1 << 10
 
 // Overflows reports whether the index exceeds its limit by half. Requeueing and dead-lettering grow
 // it without a publish to refuse, so they must then record nothing new.
 func (a *Account) Overflows() bool {
-	return a.Index > minOverflow && a.Index-a.Index/3 > a.index().lower(a.memoryShare(a.Index)).Limit
+	return a.Index > a.pool.Memory/minOverflowPart && a.Index-a.Index/3 > a.index().lower(a.memoryShare(a.Index)).Limit
 }
 
 // nearlyFull leaves a tenth for publishes that are on their way.

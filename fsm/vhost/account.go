@@ -55,10 +55,10 @@ func (v *VHost) admit(l quota.Load) quota.Shortage {
 func (v *VHost) congested() bool { return v.Account.Congested() && !v.Store.KeepAll }
 
 // mayForward reports whether a message may leave a queue for those of a plan, or has to wait. Its
-// own copy makes room for one, unless that begins a chunk.
+// own copy makes room for one, unless that begins a chunk or the index overflows.
 func (v *VHost) mayForward(from *queue.Queue, to *plan, m *command.Message) bool {
 	l := v.loadOf(to, m, 0)
-	if l.Bytes = l.Amplified; l.Amplified == 0 && l.Index < quota.Chunk {
+	if l.Bytes = l.Amplified; l.Amplified == 0 && l.Index < quota.Chunk && !v.Account.Overflows() {
 		l.Index = 0
 	}
 	if v.Store.KeepAll || v.Account.Lacks(l) == quota.None {

@@ -83,7 +83,7 @@ func (v *VHost) parkOnOverflow(d *queue.Dead) bool {
 	if !v.Account.Overflows() {
 		return false
 	}
-	v.Seen.ParkedIndex++
+	v.Store.ParkedIndex++
 	v.parkDead(d)
 	return true
 }
