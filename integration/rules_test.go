@@ -51,7 +51,7 @@ var allowedImports = map[string][]string{
 	"cluster/clustertest": {"cluster/..."},
 	"node/shovel":         {},
 	"node/alarm":          {"cluster/pulse"},
-	"node/guard":          {"fsm", "fsm/access"},
+	"node/guard":          {"fsm", "fsm/access", "fsm/policy"},
 	"node/session":        {"node/status", "fsm/access", "fsm/command", "fsm/limit", "fsm/quota", "protocol/wire"},
 	"node/direct":         {"node/session", "cluster/members", "fsm"},
 	"node/streams":        {"fsm", "protocol/wire"},

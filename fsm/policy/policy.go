@@ -118,8 +118,11 @@ func PatternSize(text string) int64 {
 	if len(text) > maxPattern {
 		return 0
 	}
-	return shapeOf(text).size
+	return Elements(text)
 }
+
+// Elements is PatternSize for a pattern of any length.
+func Elements(text string) int64 { return shapeOf(text).size }
 
 // The cost of patterns, for each unit of their size.
 const (

@@ -179,7 +179,7 @@ func (g *Guard) CheckHash(hash, algorithm string) error { return checkHash(hash,
 // CheckPattern returns an error if a text is no regular expression.
 func (g *Guard) CheckPattern(text string) error {
 	if _, err := compile(text); err != nil {
-		return fmt.Errorf("invalid regular expression '%s': %w", text, err)
+		return fmt.Errorf("invalid regular expression '%.255s': %w", text, err)
 	}
 	return nil
 }

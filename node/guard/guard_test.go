@@ -406,7 +406,7 @@ func TestVariablesAreLiteral(t *testing.T) {
 }
 
 func TestPersonalRulesAreCounted(t *testing.T) {
-	r := &Rules{topics: map[string]*[3]*pattern{}, personal: []access.TopicPermission{{Write: `^{client_id}\..*`, Read: `^a\.{client_id}$`}}}
+	r := &Rules{topics: map[string]*patterns{}, personal: []access.TopicPermission{{Write: `^{client_id}\..*`, Read: `^a\.{client_id}$`}}}
 	heap := func() int64 {
 		var m runtime.MemStats
 		runtime.GC()
@@ -417,6 +417,8 @@ func TestPersonalRulesAreCounted(t *testing.T) {
 		id, all, before := strings.Repeat("c", length), make([]*Rules, 100), heap()
 		for i := range all {
 			all[i] = r.For(id)
+			all[i].topics[""][access.Write].get()
+			all[i].topics[""][access.Read].get()
 		}
 		used, counted := (heap()-before)/int64(len(all)), all[0].Memory()
 		if used > 2*counted || counted > 128<<10 {

@@ -2,6 +2,7 @@ package guard
 
 import (
 	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -48,4 +49,39 @@ func FuzzPattern(f *testing.F) {
 			t.Errorf("%q in %q: %v", text, name, got)
 		}
 	})
+}
+
+func TestHugePatternsAreRefused(t *testing.T) {
+	for _, text := range []string{"(?:" + strings.Repeat("x", 100) + "){1000}", "[" + strings.Repeat("x", maxPattern) + "]", "(?=a)(|){2000000000}"} {
+		if _, err := compile(text); err == nil || !strings.Contains(err.Error(), "limit") {
+			t.Errorf("%.30s: %v", text, err)
+		}
+	}
+}
+
+// TestPatternsReleaseMemory wants neither large patterns nor long names to leave memory behind.
+func TestPatternsReleaseMemory(t *testing.T) {
+	heap := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.GC() // for the pools of package regexp
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	for _, text := range []string{`^((?!secret).)*$`, `^(?:abcdefgh){1000}`} {
+		all, before := make([]lazyPattern, 20), heap()
+		var busy []*pattern // as a client that publishes during each garbage collection
+		for i := range all {
+			all[i].text = text
+			all[i].fits(strings.Repeat("a", 20_000))
+			if p := all[i].get(); p.slow != nil {
+				busy = append(busy, p)
+			}
+		}
+		if each := (heap() - before) / int64(len(all)); each > 64<<10 {
+			t.Errorf("%s keeps %d bytes", text, each)
+		}
+		runtime.KeepAlive(all)
+		runtime.KeepAlive(busy)
+	}
 }

@@ -17,11 +17,11 @@ type Rules struct {
 	id          uint64
 	enter       bool
 	impersonate bool
-	all         bool        // everything is allowed
-	patterns    [3]*pattern // by access.Right
-	topics      map[string]*[3]*pattern
+	all         bool      // everything is allowed
+	patterns    *patterns // nil without a permission
+	topics      map[string]*patterns
 	personal    []access.TopicPermission // those with {client_id}; see For
-	memory      int64                    // of the patterns that For has compiled
+	memory      int64                    // of the patterns that For has made
 }
 
 // Rules returns what a user may do in a vhost now.
@@ -62,7 +62,7 @@ func (g *Guard) read(user, vhost string) *Rules {
 	})
 	r.enter = r.enter || r.all
 	if r.enter && !r.all {
-		r.patterns = compileAll(p.Configure, p.Write, p.Read)
+		r.patterns = newPatterns(p.Configure, p.Write, p.Read)
 	}
 	expand := strings.NewReplacer("{username}", literal(user), "{vhost}", literal(vhost))
 	for _, t := range topics {
@@ -70,14 +70,13 @@ func (g *Guard) read(user, vhost string) *Rules {
 			continue
 		}
 		if r.topics == nil {
-			r.topics = make(map[string]*[3]*pattern)
+			r.topics = make(map[string]*patterns)
 		}
 		t.Write, t.Read = expand.Replace(t.Write), expand.Replace(t.Read)
 		if strings.Contains(t.Write+t.Read, clientID) {
 			r.personal = append(r.personal, t)
 		}
-		all := compileAll("", t.Write, t.Read)
-		r.topics[t.Exchange] = &all
+		r.topics[t.Exchange] = newPatterns("", t.Write, t.Read)
 	}
 	return r
 }
@@ -109,20 +108,17 @@ func (r *Rules) For(client string) *Rules {
 	id := literal(client)
 	for _, t := range r.personal {
 		write, read := strings.ReplaceAll(t.Write, clientID, id), strings.ReplaceAll(t.Read, clientID, id)
-		all := compileAll("", write, read)
 		own.memory += int64(2*patternMemory + (len(write)+len(read))*patternByteMemory)
-		own.topics[t.Exchange] = &all
+		own.topics[t.Exchange] = newPatterns("", write, read)
 	}
 	return &own
 }
 
-// compileAll leaves out invalid patterns, which match nothing. Patterns were checked when they were
-// set, but the value of a variable can make one invalid.
-func compileAll(texts ...string) (all [3]*pattern) {
-	for i, text := range texts {
-		all[i], _ = compile(text)
-	}
-	return all
+// patterns are those of one permission, by access.Right.
+type patterns [3]lazyPattern
+
+func newPatterns(configure, write, read string) *patterns {
+	return &patterns{access.Configure: {text: configure}, access.Write: {text: write}, access.Read: {text: read}}
 }
 
 // User returns the id of the user, or 0 if the user does not exist. A new user of the same name has
@@ -154,8 +150,7 @@ func (r *Rules) Allows(n *access.Need) bool {
 }
 
 func (r *Rules) has(right access.Right, name string) bool {
-	p := r.patterns[right]
-	return p != nil && p.fits(name)
+	return r.patterns != nil && r.patterns[right].fits(name)
 }
 
 // allowsTopic looks at the routing key. Only topic exchanges are asked about it.
@@ -164,7 +159,7 @@ func (r *Rules) allowsTopic(n *access.Need) bool {
 	if t == nil {
 		return true
 	}
-	if p := t[n.Right]; p != nil && (p.all || !n.AnyKey && p.fits(n.Key)) {
+	if p := &t[n.Right]; p.get().all || !n.AnyKey && p.fits(n.Key) {
 		return true
 	}
 	topic := false
