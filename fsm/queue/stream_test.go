@@ -3,7 +3,9 @@ package queue
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"warren/fsm/command"
 	"warren/fsm/meter"
@@ -143,5 +145,30 @@ func TestTinySegments(t *testing.T) {
 	}
 	if n := len(q.stream.runs); n > 10*finestRuns {
 		t.Errorf("the stream has %d runs", n)
+	}
+}
+
+// TestLongFilterValue wants a long value to be hashed once, not for each run, because the machine
+// waits for ReadStream. Hashing for each run is about 1,000 times slower.
+func TestLongFilterValue(t *testing.T) {
+	s := DefaultSettings()
+	s.SegmentBytes = 1
+	q := newStream(s)
+	for range 1000 {
+		q.Push(&command.Message{Properties: []byte{0, 0}, Body: make([]byte, minRun)}, None)
+	}
+	fastest := func(f func()) time.Duration {
+		best := time.Hour
+		for range 20 {
+			began := time.Now()
+			f()
+			best = min(best, time.Since(began))
+		}
+		return best
+	}
+	want := StreamQuery{Values: []string{strings.Repeat("x", 60_000)}}
+	once := fastest(func() { q.ReadStream(StreamQuery{Values: want.Values, From: 998}) })
+	if all := fastest(func() { q.ReadStream(want) }); all > 50*once {
+		t.Errorf("skipping %d runs takes %v, and one run %v", len(q.stream.runs), all, once)
 	}
 }

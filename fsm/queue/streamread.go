@@ -79,7 +79,11 @@ func (q *Queue) ReadStream(want StreamQuery) *StreamPart {
 		return nil
 	}
 	b := s.runs[at]
-	for looks := 0; at < len(s.runs)-1 && looks < mostLooks && !want.mayBeIn(b); looks += 1 + len(want.Values) {
+	digests := make([]uint32, len(want.Values)) // once, because a value may have 64 KiB
+	for i, v := range want.Values {
+		digests[i] = digestValue(v)
+	}
+	for looks := 0; at < len(s.runs)-1 && looks < mostLooks && !want.mayBeIn(b, digests); looks += 1 + len(want.Values) {
 		at++
 		b = s.runs[at]
 		want.From = b.first
@@ -135,15 +139,16 @@ func (p *StreamPart) Read() (all []StreamMessage, next uint64, err error) {
 
 func (p *StreamPart) read(r command.Record) ([]byte, error) { return p.records.Share(r) }
 
-// mayBeIn reports whether a run may have messages that the query wants.
-func (p *StreamQuery) mayBeIn(b *run) bool {
+// mayBeIn reports whether a run may have messages that the query wants. digests are those of its
+// values.
+func (p *StreamQuery) mayBeIn(b *run, digests []uint32) bool {
 	if b.end < p.Since {
 		return false
 	}
 	if len(p.Values) == 0 || b.values.many || p.Unfiltered && b.values.without {
 		return true
 	}
-	return slices.ContainsFunc(p.Values, func(v string) bool { return slices.Contains(b.values.digests, digestValue(v)) })
+	return slices.ContainsFunc(digests, func(d uint32) bool { return slices.Contains(b.values.digests, d) })
 }
 
 // wants reports whether a message passes the filter.

@@ -1,11 +1,14 @@
 package amqp
 
 import (
+	"strings"
 	"testing"
 
 	"warren/fsm/access"
+	"warren/fsm/command"
 	"warren/node/session"
 	"warren/protocol"
+	"warren/protocol/wire"
 )
 
 func TestNodeLimits(t *testing.T) {
@@ -133,4 +136,33 @@ func TestAnonymous(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestStreamFiltersUseTheShare(t *testing.T) {
+	inBubble(t, func(t *testing.T, k *cluster) {
+		limits := new(session.Limits)
+		limits.SetMemory(1)
+		p := k.connect(func(c *config) { c.Limits = limits }).login().open(1)
+		p.declareStream(1, "s")
+		call[*protocol.BasicQosOk](p, 1, &protocol.BasicQos{PrefetchCount: 1})
+		reserve := func() (func(), *command.Error) { return limits.Reserve("/", session.Cost{Memory: 40_000}) }
+		var releases []func()
+		for release, err := reserve(); err == nil; release, err = reserve() {
+			releases = append(releases, release)
+		}
+		releases[0]()
+		releases[1]() // so one filter fits, and two do not
+		consume := func(tag string) *protocol.BasicConsume {
+			return &protocol.BasicConsume{Queue: "s", ConsumerTag: tag, Arguments: wire.Table{{Name: "x-stream-filter", Value: strings.Repeat("x", 62_000)}}}
+		}
+		for range 3 {
+			call[*protocol.BasicConsumeOk](p, 1, consume("a"))
+			call[*protocol.BasicCancelOk](p, 1, &protocol.BasicCancel{ConsumerTag: "a"})
+		}
+		call[*protocol.BasicConsumeOk](p, 1, consume("a"))
+		p.send(1, consume("b"))
+		if m := receive[*protocol.ConnectionClose](p, 0); !strings.Contains(m.ReplyText, "--memory-high-watermark") {
+			t.Errorf("got %+v", m)
+		}
+	})
 }

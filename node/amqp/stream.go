@@ -1,6 +1,7 @@
 package amqp
 
 import (
+	"slices"
 	"time"
 
 	"warren/fsm/command"
@@ -18,6 +19,7 @@ type streamConsumer struct {
 	ch     *channel
 	id     uint64 // the ordinal of its deliveries
 	credit uint32 // messages that the client accepts now
+	memory int64  // of its filter, counted in the vhost's share
 
 	delivered uint64         // messages so far
 	counted   command.Credit // the last that countStream has sent
@@ -49,8 +51,13 @@ func (ch *channel) openStream(k *consumer, m *protocol.BasicConsume) *protocol.E
 	if !ok {
 		return nil // it has just been deleted: basic.cancel follows
 	}
+	memory := start.Memory()
+	if refusal := ch.c.s.Reserve(memory); refusal != nil {
+		reader.Close()
+		return refused(m.ID(), refusal)
+	}
 	ch.c.lastStream++
-	k.stream = &streamConsumer{reader: reader, ch: ch, id: ofStream | ch.c.lastStream, credit: ch.prefetch}
+	k.stream = &streamConsumer{reader: reader, ch: ch, id: ofStream | ch.c.lastStream, credit: ch.prefetch, memory: memory}
 	ch.c.streams = append(ch.c.streams, k)
 	return nil
 }
@@ -65,7 +72,8 @@ func (c *connection) closeStream(k *consumer) {
 	k.stream.reader.Close()
 	for i := range c.streams {
 		if c.streams[i] == k {
-			c.streams = append(c.streams[:i], c.streams[i+1:]...)
+			c.streams = slices.Delete(c.streams, i, i+1)
+			c.s.Charge(-k.stream.memory)
 			return
 		}
 	}

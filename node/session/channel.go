@@ -103,11 +103,11 @@ func (ch *Channel) AcksAreUrgent() bool { return ch.urgent > 0 }
 // OpenChannel opens a channel, unless the node has too many.
 func (s *Session) OpenChannel(number uint16) (*Channel, *command.Error) {
 	l := s.Limits
-	if refusal := s.reserve(channelCost); refusal != nil {
+	if refusal := s.Reserve(channelCost); refusal != nil {
 		return nil, refusal
 	}
 	if most := l.mostChannels.Load(); !s.Internal && !takeOne(&l.channels, most) {
-		s.charge(-channelCost)
+		s.Charge(-channelCost)
 		return nil, command.RefuseLimit(command.NotAllowed, "number of channels opened on node '%s' has reached the maximum allowed limit of %d", s.Node, most)
 	}
 	s.Tally.channelsOpened.Add(1)
@@ -139,7 +139,7 @@ func (ch *Channel) End() {
 	if !s.Internal {
 		s.Limits.channels.Add(-1)
 	}
-	s.charge(-channelCost)
+	s.Charge(-channelCost)
 	s.Tally.channelsClosed.Add(1)
 }
 

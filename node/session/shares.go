@@ -202,8 +202,8 @@ func (s *Session) openAccount(vhost string) (refusal *command.Error) {
 	return refusal
 }
 
-// reserve counts memory until release or End, if the vhost's share has room for it.
-func (s *Session) reserve(bytes int64) *command.Error {
+// Reserve counts memory until its release or End, if the vhost's share has room for it.
+func (s *Session) Reserve(bytes int64) *command.Error {
 	a := &s.account
 	if a.share == nil {
 		return nil
@@ -215,8 +215,8 @@ func (s *Session) reserve(bytes int64) *command.Error {
 	return refusal
 }
 
-// charge counts memory without a check, or, below 0, releases it.
-func (s *Session) charge(bytes int64) {
+// Charge counts memory without a check, or, below 0, releases it.
+func (s *Session) Charge(bytes int64) {
 	if a := &s.account; a.share != nil {
 		a.used.Memory += bytes
 		s.Limits.shares.charge(a.share, Cost{Memory: bytes})
@@ -226,16 +226,16 @@ func (s *Session) charge(bytes int64) {
 // MayConsume returns the refusal of another consumer if the vhost's share has no room for it.
 // AddConsumers counts it.
 func (s *Session) MayConsume() *command.Error {
-	refusal := s.reserve(consumerCost)
+	refusal := s.Reserve(consumerCost)
 	if refusal == nil {
-		s.charge(-consumerCost)
+		s.Charge(-consumerCost)
 	}
 	return refusal
 }
 
 func (s *Session) chargeConsumers(n int64) {
 	if a := &s.account; a.share != nil {
-		s.charge(n * consumerCost)
+		s.Charge(n * consumerCost)
 		a.consumers += n
 		a.share.consumers.Add(n)
 	}

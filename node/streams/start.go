@@ -61,6 +61,15 @@ func ParseStart(args wire.Table, now time.Time) (s Start, reason string) {
 	return s, ""
 }
 
+// Memory returns about how many bytes a reader needs for the filter.
+func (s *Start) Memory() (bytes int64) {
+	const perValue = 32 // a string's header, and the rounding of allocations
+	for _, v := range s.values {
+		bytes += perValue + int64(len(v))
+	}
+	return bytes
+}
+
 func (s *Start) parseOffset(v any, now time.Time) bool {
 	switch v := v.(type) {
 	case []byte:
