@@ -20,7 +20,7 @@ func (m *Machine) applyToAccess(cmd command.Command, r *command.Result) bool {
 	}
 	switch c := cmd.(type) {
 	case *command.UserPut:
-		r.Err = m.access.Put(c)
+		r.Err = m.access.Put(c, &m.shared.Limits)
 	case *command.UserDelete:
 		narrowed = c.Name
 		if r.Err = m.access.Delete(c.Name); r.Err == nil {
@@ -37,7 +37,7 @@ func (m *Machine) applyToAccess(cmd command.Command, r *command.Result) bool {
 	case *command.TopicPermissionSet:
 		narrowed = c.User
 		if r.Err = m.needVHost(c.VHost); r.Err == nil {
-			r.Err = m.access.SetTopicPermission(c)
+			r.Err = m.access.SetTopicPermission(c, &m.shared.Limits)
 		}
 	case *command.TopicPermissionClear:
 		r.Err = m.access.ClearTopicPermission(c, m.shared.Meter)

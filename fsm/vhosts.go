@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"warren/fsm/command"
+	"warren/fsm/limit"
 	"warren/fsm/vhost"
 )
 
@@ -52,6 +53,8 @@ func (m *Machine) putVHost(c *command.VHostPut) *command.Error {
 		return nil
 	case c.SetType && !knownDefaultType(c.DefaultType):
 		return command.Refuse(command.PreconditionFailed, "Unsupported default queue type '%s'", c.DefaultType)
+	case v == nil && int64(len(m.vhosts)) >= m.shared.Limits[limit.VHosts]:
+		return m.shared.Limits.Exceeded(limit.VHosts, "another vhost")
 	case v == nil:
 		v = m.list(c.Name)
 		m.shared.Happened(c.Name, "vhost.created", "name", c.Name)

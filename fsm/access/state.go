@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"warren/fsm/command"
+	"warren/fsm/limit"
 	"warren/fsm/meter"
 )
 
@@ -87,8 +88,8 @@ func (s *State) add(name string) *account {
 	return a
 }
 
-// maxTags limits the tags of a user, because tagSet takes quadratic time.
-const maxTags = 100
+// MaxTags limits the tags of a user or vhost. For users, tagSet takes quadratic time.
+const MaxTags = 100
 
 // tagSet removes duplicates and keeps the order.
 func tagSet(tags []string) []string {
@@ -108,9 +109,9 @@ func errNoUser(name string) *command.Error {
 }
 
 // Put carries out UserPut.
-func (s *State) Put(c *command.UserPut) *command.Error {
-	if len(c.Tags) > maxTags {
-		return command.Refuse(command.PreconditionFailed, "user '%s' has %d tags, the limit is %d", c.Name, len(c.Tags), maxTags)
+func (s *State) Put(c *command.UserPut, limits *limit.Values) *command.Error {
+	if len(c.Tags) > MaxTags {
+		return command.Refuse(command.PreconditionFailed, "user '%s' has %d tags, the limit is %d", c.Name, len(c.Tags), MaxTags)
 	}
 	a := s.users[c.Name]
 	switch {
@@ -120,6 +121,8 @@ func (s *State) Put(c *command.UserPut) *command.Error {
 		return errNoUser(c.Name)
 	case c.Name == "":
 		return errNoName
+	case a == nil && int64(len(s.users)) >= limits[limit.Users]:
+		return limits.Exceeded(limit.Users, "another user")
 	}
 	s.revision++
 	if a == nil {
@@ -170,10 +173,13 @@ func (s *State) ClearPermission(c *command.PermissionClear) *command.Error {
 }
 
 // SetTopicPermission carries out TopicPermissionSet. The vhost must exist.
-func (s *State) SetTopicPermission(c *command.TopicPermissionSet) *command.Error {
+func (s *State) SetTopicPermission(c *command.TopicPermissionSet, limits *limit.Values) *command.Error {
 	a := s.users[c.User]
 	if a == nil {
 		return errNoUser(c.User)
+	}
+	if _, ok := a.topics[topic{c.VHost, c.Exchange}]; !ok && int64(len(a.topics)) >= limits[limit.TopicPermissions] {
+		return limits.Exceeded(limit.TopicPermissions, "user '"+c.User+"'")
 	}
 	s.revision++
 	a.encoded = nil
@@ -202,14 +208,13 @@ func (s *State) ClearTopicPermission(c *command.TopicPermissionClear, m *meter.M
 // were any.
 func (s *State) DeleteVHost(vhost string, m *meter.Meter) bool {
 	found := false
-	for _, name := range s.names() {
-		a := s.users[name]
+	for _, a := range s.users {
 		m.Charge(2*meter.Copy, 1+len(a.topics))
 		if _, ok := a.permissions[vhost]; ok {
 			delete(a.permissions, vhost)
 			a.encoded, found = nil, true
 		}
-		for _, t := range a.sortedTopics() {
+		for t := range a.topics {
 			if t.vhost == vhost {
 				delete(a.topics, t)
 				a.encoded, found = nil, true

@@ -37,6 +37,7 @@ var allowed = []string{
 var orderFree = map[string]string{
 	"awaitDeliveries": "it only sets timers, whose order follows from their times and ids",
 	"compactMap":      "it copies a map to a map",
+	"DeleteVHost":     "it deletes from maps, and adds up charges",
 	"EqualTable":      "it asks whether something holds for all fields, and keeps nothing",
 	"Unsorted":        "only views call it, for those who sort outside of the machine",
 }

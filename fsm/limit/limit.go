@@ -30,6 +30,9 @@ const (
 	TopologyMemory
 	IndexMemory
 	Unacked
+	VHosts
+	Users
+	TopicPermissions
 
 	count
 )
@@ -60,6 +63,10 @@ var All = [count]Definition{
 	TopologyMemory: {Name: "max_vhost_topology_memory", Default: 320, Min: 1, Max: 1 << 30, Unit: "MiB"},
 	IndexMemory:    {Name: "max_vhost_index_memory", Default: 160, Min: 1, Max: 1 << 30, Unit: "MiB"},
 	Unacked:        {Name: "max_vhost_unacked", Default: 4_000_000, Min: 1, Max: 1 << 40, Unit: "unacknowledged messages"},
+
+	VHosts:           {Name: "max_vhosts", Default: 10_000, Min: 1, Max: 1 << 30, Unit: "vhosts"},
+	Users:            {Name: "max_users", Default: 100_000, Min: 1, Max: 1 << 30, Unit: "users"},
+	TopicPermissions: {Name: "max_user_topic_permissions", Default: 1000, Min: 1, Max: 1 << 30, Unit: "topic permissions"},
 }
 
 // Find returns the limit that a global parameter sets.

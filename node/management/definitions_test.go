@@ -175,3 +175,33 @@ func TestImportNamesSomeOfWhatItLeavesOut(t *testing.T) {
 		t.Errorf("%d: %.200s", w.Code, body)
 	}
 }
+
+func TestImportLimitsItems(t *testing.T) {
+	a := newAPI(t)
+	for item, want := range map[string]string{
+		`"description":"` + strings.Repeat("x", 2<<20): "the limit is 2097152",
+		`"tags":"` + strings.Repeat("x,", 101):         "101 tags",
+	} {
+		w := a.request("POST", "/api/definitions", `{"vhosts":[{"name":"v",`+item+`"}]}`)
+		if w.Code != 400 || !strings.Contains(w.Body.String(), want) {
+			t.Errorf("want %q, got %d: %.200s", want, w.Code, w.Body)
+		}
+	}
+}
+
+// TestImportLimitsCounts also wants the limits in a file to apply to that file.
+func TestImportLimitsCounts(t *testing.T) {
+	a := newAPI(t)
+	a.do("POST", "/api/definitions", `{"vhosts":[{"name":"v"}],"users":[{"name":"u","password_hash":"","tags":""}],
+		"topic_permissions":[{"user":"u","vhost":"v","exchange":"x","write":"","read":""}]}`, 204, "")
+	w := a.request("POST", "/api/definitions", `{"vhosts":[{"name":"v","description":"changed"},{"name":"new"}],
+		"users":[{"name":"u","password_hash":"","tags":"changed"},{"name":"new","password_hash":"","tags":""}],
+		"topic_permissions":[{"user":"u","vhost":"v","exchange":"x","write":"changed","read":""},
+			{"user":"u","vhost":"v","exchange":"new","write":"","read":""}],
+		"global_parameters":[{"name":"max_vhosts","value":2},{"name":"max_users","value":2},{"name":"max_user_topic_permissions","value":1}]}`)
+	for _, name := range []string{"max_vhosts", "max_users", "max_user_topic_permissions"} {
+		if n := strings.Count(w.Body.String(), name); n != 1 {
+			t.Errorf("%s has refused %d objects, want 1: %s", name, n, w.Body)
+		}
+	}
+}

@@ -58,13 +58,13 @@ func same(o object) object { return o }
 
 // definitionKinds are all sections, each after the sections that it needs.
 var definitionKinds = []definition{
+	{name: "global_parameters", global: true, export: exportGlobalParameters, parse: parseGlobalParameter}, // they set limits
 	{name: "vhosts", global: true, export: exportVHosts, parse: parseVHost},
 	{name: "vhosts", global: true, parse: parseVHostOwner}, // after the vhosts exist
 	{name: "users", global: true, export: exportUsers, parse: parseUser},
 	{name: "users", global: true, parse: parseUserLimits}, // after the users exist
 	{name: "permissions", global: true, export: exportPermissions, parse: parsePermission},
 	{name: "topic_permissions", global: true, export: exportTopicPermissions, parse: parseTopicPermission},
-	{name: "global_parameters", global: true, export: exportGlobalParameters, parse: parseGlobalParameter},
 	{name: "parameters", export: exportParameters, parse: parseParameter},
 	{name: "policies", export: exportPolicies, parse: parsePolicy},
 	{name: "exchanges", export: exportExchanges, parse: parseExchange},

@@ -32,6 +32,8 @@ type importing struct {
 }
 
 const (
+	// maxItem limits an object of a file in bytes. It has room for what a PUT of 1 MiB can set.
+	maxItem = 2 << 20
 	// maxLeftOut is how many objects an answer and the log name.
 	maxLeftOut = 1000
 	// maxLeftOutText is how many bytes of each name and reason they show.
@@ -147,6 +149,9 @@ func (c *call) importFile(body map[string]json.RawMessage, vhost string) ([]left
 			continue
 		}
 		err := eachItem(d.name, body[d.name], func(item json.RawMessage) error {
+			if len(item) > maxItem {
+				return request.BadRequest("%s: an item has %d bytes; the limit is %d", d.name, len(item), maxItem)
+			}
 			cmd, err := d.parse(i, item, vhost)
 			if err == nil && cmd != nil && !i.unchanged(cmd) {
 				steps[n] = append(steps[n], declaration{cmd.Kind(), cmd.Append(nil), item})

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"warren/fsm"
+	"warren/fsm/access"
 	"warren/fsm/command"
 	"warren/fsm/quota"
 	"warren/node/management/request"
@@ -173,17 +174,19 @@ func (c *call) grantAll(vhost string) error {
 // parseTags reads a list of tags, or a string with commas.
 func parseTags(b json.RawMessage) ([]string, error) {
 	var list []string
-	if err := json.Unmarshal(b, &list); err == nil {
-		return list, nil // of null too
-	}
-	var text string
-	if err := json.Unmarshal(b, &text); err != nil {
-		return nil, request.BadRequest("tags must be a string or a list of strings")
-	}
-	for tag := range strings.SplitSeq(text, ",") {
-		if tag = strings.TrimSpace(tag); tag != "" {
-			list = append(list, tag)
+	if err := json.Unmarshal(b, &list); err != nil { // null is an empty list
+		var text string
+		if err := json.Unmarshal(b, &text); err != nil {
+			return nil, request.BadRequest("tags must be a string or a list of strings")
 		}
+		for tag := range strings.SplitSeq(text, ",") {
+			if tag = strings.TrimSpace(tag); tag != "" {
+				list = append(list, tag)
+			}
+		}
+	}
+	if len(list) > access.MaxTags {
+		return nil, request.BadRequest("there are %d tags, the limit is %d", len(list), access.MaxTags)
 	}
 	return list, nil
 }
