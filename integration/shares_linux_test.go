@@ -21,6 +21,11 @@ type tenant struct {
 func newTenant(t *testing.T, n *node, vhost string) tenant {
 	t.Helper()
 	n.wantAPI(t, http.StatusCreated, http.MethodPut, "vhosts/"+vhost, nil)
+	return connectTenant(t, n, vhost)
+}
+
+func connectTenant(t *testing.T, n *node, vhost string) tenant {
+	t.Helper()
 	conn, err := amqp.DialConfig("amqp://guest:guest@"+n.AMQP+"/"+vhost+"?heartbeat=0", amqp.Config{Dial: amqp.DefaultDial(patience)})
 	must(t, err)
 	t.Cleanup(func() { _ = conn.CloseDeadline(time.Now()) }) // it may be blocked
@@ -57,28 +62,62 @@ func (v tenant) publishUntilBlocked(t *testing.T, resource string, size int) (p 
 	return nil, 0
 }
 
-// wantUnaffected checks that a tenant can publish and declare, and that the node has no alarm.
-func (v tenant) wantUnaffected(t *testing.T, n *node) {
+// wantSharesHold checks full vhosts before, during and after faults. On every node that runs, their
+// publishers are blocked without an alarm, and another vhost can publish and declare.
+func wantSharesHold(t *testing.T, c *cluster, resource string, size int, full ...tenant) {
 	t.Helper()
-	for range 20 {
-		confirmed(t, v.ch, "", "q", amqp.Publishing{Body: make([]byte, 1000)})
+	sent := 0
+	check := func(phase string, nodes []*node) {
+		t.Log(phase)
+		for _, n := range nodes {
+			for _, v := range full {
+				connectTenant(t, n, v.vhost).publishUntilBlocked(t, resource, size)
+			}
+			bystander := connectTenant(t, n, "bystander")
+			for range 20 {
+				confirmed(t, bystander.ch, "", "q", amqp.Publishing{Body: make([]byte, 1000)})
+				sent++
+			}
+			declareDurable(t, bystander.ch, fmt.Sprint("q", sent))
+			wantDepth(t, bystander.ch, "q", sent)
+			if status, alarms, err := n.healthCheck("local-alarms"); status != http.StatusOK {
+				t.Fatalf("alarms on %s: %d %v, %v", n.Name, status, alarms, err)
+			}
+		}
 	}
-	declareDurable(t, v.ch, "")
-	eventually(t, "no alarm", func() error { return wantAlarms(n, nil) })
+	check("no fault", c.nodes)
+	leader := c.leader(t)
+	leader.kill(t)
+	check("leader killed", c.others(leader))
+	leader.start(t)
+	leader.waitReady(t)
+	check("node restarted", c.nodes)
+	leader = c.leader(t)
+	leader.pause(t)
+	check("leader paused", c.others(leader))
+	leader.resume(t)
+	leader.waitReady(t)
+	check("node resumed", c.nodes)
+	c.restart(t)
+	check("all restarted", c.nodes)
 }
 
 // TestVHostFillsItsShareOfTheDisk uses the default settings on a small disk.
 func TestVHostFillsItsShareOfTheDisk(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1)
-	n := c.node(0)
-	newVolume(t, n, 200<<20, 0)
-	defer func() { must(t, n.Kill()) }() // before the volume is unmounted
+	c := newCluster(t, 3)
+	for _, n := range c.nodes {
+		newVolume(t, n, 200<<20, 0)
+		defer func() { must(t, n.Kill()) }() // before the volume is unmounted
+	}
 	c.start(t)
-	greedy, bystander := newTenant(t, n, "greedy"), newTenant(t, n, "bystander")
+	n := c.node(0)
+	newTenant(t, n, "bystander")
+	greedy := newTenant(t, n, "greedy")
 	must(t, greedy.ch.QueueBind("q", "", "amq.fanout", false, nil))
-	p, nacks := greedy.publishUntilBlocked(t, "disk", 100_000)
-	bystander.wantUnaffected(t, n)
+	_, nacks := greedy.publishUntilBlocked(t, "disk", 100_000)
+	wantSharesHold(t, c, "disk", 100_000, greedy)
+	p, _ := connectTenant(t, n, "greedy").publishUntilBlocked(t, "disk", 100_000)
 
 	var vhost struct {
 		Usage struct {
@@ -102,9 +141,12 @@ func TestVHostFillsItsShareOfTheDisk(t *testing.T) {
 // the watermark of a node with 1 GiB.
 func TestVHostsFillTheirSharesOfMemory(t *testing.T) {
 	t.Parallel()
-	n := startCluster(t, 1, "--memory-high-watermark", "256MiB").node(0)
-	defer func() { must(t, n.Kill()) }()
-	bystander := newTenant(t, n, "bystander")
+	c := startCluster(t, 3, "--memory-high-watermark", "256MiB")
+	for _, n := range c.nodes {
+		defer func() { must(t, n.Kill()) }() // blocked connections would delay the cleanup
+	}
+	n := c.node(0)
+	newTenant(t, n, "bystander")
 	var greedy []tenant
 	for i := range 3 {
 		v := newTenant(t, n, fmt.Sprint("greedy", i))
@@ -133,7 +175,6 @@ func TestVHostsFillTheirSharesOfMemory(t *testing.T) {
 		n.wantAPI(t, http.StatusServiceUnavailable, http.MethodPost, "exchanges/"+v.vhost+"/amq.default/publish",
 			map[string]any{"properties": map[string]any{}, "routing_key": "q", "payload": "", "payload_encoding": "string"})
 	}
-	bystander.wantUnaffected(t, n)
-	_, peak, err := n.Memory()
-	t.Logf("peak: %d MiB, %v", peak>>20, err)
+	t.Logf("peak: %d MiB", n.peakMemory(t)>>20)
+	wantSharesHold(t, c, "memory", 0, greedy...)
 }
