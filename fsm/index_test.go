@@ -194,7 +194,12 @@ const overflowLimit = 1 << 20
 func (f *feed) failBacklog(n int, args wire.Table, d command.Disposition) (peak int64) {
 	f.setLimit("max_vhost_index_memory", overflowLimit>>20)
 	f.fanOut("amq.fanout", 1, args)
-	f.many(n, func(int) command.Command { return publishing("to0", 0) })
+	return f.fail(n, publishing("to0", 0), d)
+}
+
+// fail is failBacklog for a given message and an existing queue "to0".
+func (f *feed) fail(n int, p *command.Publish, d command.Disposition) (peak int64) {
+	f.many(n, func(int) command.Command { return p })
 	c := consume("to0")
 	c.Prefetch = 1000
 	f.do(c)
@@ -239,6 +244,73 @@ func TestIndexOverflow(t *testing.T) {
 		if all := f.m.Totals(); all.Ready+all.Unacked+all.Retrying+all.Parked != n {
 			t.Errorf("%s: messages are missing: %+v", name, all)
 		}
+	}
+}
+
+// TestDeadLettersKeepToShare dead-letters a backlog in a vhost whose share is far below its index limit.
+func TestDeadLettersKeepToShare(t *testing.T) {
+	for name, test := range map[string]struct {
+		messages, queues int
+		args             wire.Table
+	}{
+		"one queue with a TTL":  {100_000, 1, ttl(1e9)},
+		"queues that hold back": {5000, 50, quorum()},
+	} {
+		f := newFeed(t)
+		f.do(&command.VHostPut{Name: "other"}, &command.Capacity{Ceiling: 1 << 40, Memory: 512 << 10},
+			&command.QueueDeclare{VHost: "/", Name: "to0", Args: wire.Table{{Name: "x-dead-letter-exchange", Value: "amq.fanout"}}})
+		for i := range test.queues {
+			f.do(&command.QueueDeclare{VHost: "/", Name: fmt.Sprint(i), Args: test.args}, binding("amq.fanout", "", fmt.Sprint(i), nil))
+		}
+		p := publishing("to0", 0)
+		p.Properties = headers("x-opt-delivery-time", int64(1e12))
+		f.many(test.messages, func(int) command.Command { return p })
+		f.do(&command.PolicyPut{VHost: "/", Name: "p", Pattern: "to0", ApplyTo: "queues", Definition: wire.Table{{Name: "max-length", Value: int64(0)}}})
+		f.runUntil(f.m.Now())
+		if index := f.m.Usage("/").Index; index.Used > index.Limit*7/4 {
+			t.Errorf("%s: the index has %d bytes in a share of %d", name, index.Used, index.Limit)
+		}
+		from, _ := f.m.Queue("/", "to0")
+		if to, _ := f.m.Queue("/", "0"); from.Messages()+to.Messages() != test.messages {
+			t.Errorf("%s: %d messages stayed and %d moved", name, from.Messages(), to.Messages())
+		}
+	}
+}
+
+// TestOverflowCanBeDrained checks that messages leave an overflowing index in bulk.
+func TestOverflowCanBeDrained(t *testing.T) {
+	const n = 500
+	f := newFeed(t)
+	f.declare("moved", "due")
+	late := publishing("due", 1000)
+	late.Properties = headers("x-delay", int32(1e6))
+	f.many(n, func(int) command.Command { return late })
+	f.fanOut("amq.fanout", 1, quorum(wire.Field{Name: "x-delivery-limit", Value: int32(0)}))
+	f.fail(165_000, publishing("to0", 1000), command.Requeue)
+	f.setLimit("max_vhost_index_memory", overflowLimit>>20)
+	f.runUntil(2e6)
+	f.holds("due", n, 0)
+	if index := f.m.Usage("/").Index; index.Used < index.Limit*3/2 {
+		t.Fatalf("the index has only %d bytes", index.Used)
+	}
+	f.do(&command.Move{VHost: "/", Queue: "to0", Parked: true, Most: n, Target: "moved"})
+	if q, _ := f.m.Queue("/", "moved"); q.Ready < 100 {
+		t.Errorf("%d parked messages moved", q.Ready)
+	}
+}
+
+// TestParkedWillsNeedRoom ends sessions whose wills are too costly to route.
+func TestParkedWillsNeedRoom(t *testing.T) {
+	f := newFeed(t)
+	f.costly("amq.topic")
+	f.do(&command.VHostPut{Name: "other"}, &command.Capacity{Ceiling: 1 << 40, Disk: 1 << 20})
+	will := publishTo("amq.topic", costlyKey)
+	will.Body = make([]byte, 50<<10)
+	for i := range uint64(50) {
+		f.do(&command.SessionOpen{VHost: "/", Client: "c", Conn: i + 1, Will: will.Append(nil)}, &command.SessionClose{Conn: i + 1, Will: true})
+	}
+	if used := f.m.Usage("/").Messages.Used; used == 0 || used > 1<<20 {
+		t.Errorf("parked wills have %d bytes", used)
 	}
 }
 

@@ -112,8 +112,15 @@ const minOverflowPart = 1 << 10
 
 // Overflows reports whether the index exceeds its limit by half. Requeueing and dead-lettering grow
 // it without a publish to refuse, so they must then record nothing new.
-func (a *Account) Overflows() bool {
-	return a.Index > a.pool.Memory/minOverflowPart && a.Index-a.Index/3 > a.index().lower(a.memoryShare(a.Index)).Limit
+func (a *Account) Overflows() bool { return a.indexExceeds(a.Index - a.Index/3) }
+
+// Overdrawn reports whether the index is twice its limit. Until then, an operator can move the
+// messages that an overflow has parked.
+func (a *Account) Overdrawn() bool { return a.indexExceeds(a.Index / 2) }
+
+// indexExceeds reports whether a part of the index alone exceeds the limit or the share.
+func (a *Account) indexExceeds(part int64) bool {
+	return a.Index > a.pool.Memory/minOverflowPart && part > a.index().lower(a.memoryShare(a.Index)).Limit
 }
 
 // nearlyFull leaves a tenth for publishes that are on their way.

@@ -52,20 +52,33 @@ func (v *VHost) admit(l quota.Load) quota.Shortage {
 	return v.Account.Admit(l)
 }
 
+// admitOwn reports whether the vhost has room for a message that has no publisher to block. It
+// counts one that does not fit.
+func (v *VHost) admitOwn(m *command.Message) bool {
+	fits := v.Account.Lacks(copies(m, 1)) == quota.None && v.Account.FullShare() == quota.None
+	if !fits {
+		v.Account.Rejected++
+	}
+	return fits
+}
+
 func (v *VHost) congested() bool { return v.Account.Congested() && !v.Store.KeepAll }
 
 // mayForward reports whether a message may leave a queue for those of a plan, or has to wait. Its
-// own copy makes room for one, unless that begins a chunk or the index overflows.
-func (v *VHost) mayForward(from *queue.Queue, to *plan, m *command.Message) bool {
+// own copy makes room for one, unless that begins a chunk. With strict, only a message for empty
+// queues may add to the index.
+func (v *VHost) mayForward(from *queue.Queue, to *plan, m *command.Message, strict bool) bool {
 	l := v.loadOf(to, m, 0)
-	if l.Bytes = l.Amplified; l.Amplified == 0 && l.Index < quota.Chunk && !v.Account.Overflows() {
+	if l.Bytes = l.Amplified; l.Amplified == 0 && l.Index < quota.Chunk && !strict {
 		l.Index = 0
 	}
-	if v.Store.KeepAll || v.Account.Lacks(l) == quota.None {
+	if v.Store.KeepAll || v.Account.Lacks(l) == quota.None && (!strict || l.Index == 0) {
 		return true
 	}
 	// Wait only if consumers of the destinations can make room.
-	backlog := func(q *queue.Queue) bool { return q.Ready()+q.Unacked() > 0 }
+	backlog := func(q *queue.Queue) bool {
+		return q.Ready()+q.Unacked() > 0 || strict && (q.Delayed() > 0 || q.Parked() > 0 && q != from)
+	}
 	return !slices.ContainsFunc(to.queues, backlog) && v.Account.MayOverdraw(l, from.Held())
 }
 

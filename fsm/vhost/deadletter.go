@@ -57,7 +57,7 @@ func (v *VHost) DeadLetter(d queue.Dead) {
 		if !v.parkOnOverflow(&d) {
 			d.AwaitRoom()
 		}
-	case !v.mayForward(q, &l.plan, l.message):
+	case !v.mayForward(q, &l.plan, l.message, v.Account.Overflows()):
 		if q.Deleted() {
 			v.parkDead(&d) // so that an operator can purge it
 		} else if !v.parkOnOverflow(&d) {

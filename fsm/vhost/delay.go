@@ -137,7 +137,8 @@ func (v *VHost) routeLate(msg *command.Message) {
 		v.park(routed)
 		return
 	}
-	if v.congested() || !v.mayForward(v.delays.messages.Queue(), &to, routed) {
+	strict := len(to.queues) > 1 && v.Account.Overflows() // one copy replaces the delayed message's entry
+	if v.congested() || !v.mayForward(v.delays.messages.Queue(), &to, routed, strict) {
 		v.routeAt(msg, v.Now+roomRetry)
 		v.delays.messages.Pause(v.Now + roomPause)
 		return

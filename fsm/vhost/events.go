@@ -15,8 +15,7 @@ func (v *VHost) Emit(c *command.Emit) {
 		return
 	}
 	msg := v.Store.NewMessage(c.Exchange, c.Key, c.Properties, c.Body)
-	if v.Account.Lacks(copies(msg, 1)) != quota.None || v.Account.FullShare() != quota.None {
-		v.Account.Rejected++
+	if !v.admitOwn(msg) {
 		return
 	}
 	p := v.planner(v.events)

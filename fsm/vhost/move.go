@@ -84,7 +84,7 @@ func (w *mover) step(n uint64, msg *command.Message) queue.Step {
 			return queue.Stop
 		}
 	}
-	if !w.mayForward(w.source, &to, msg) {
+	if !w.mayForward(w.source, &to, msg, w.Account.Overdrawn()) {
 		w.r.Rejected = true
 		return queue.Stop
 	}

@@ -177,11 +177,15 @@ func expiration(properties []byte) int64 {
 }
 
 // PublishWill publishes the will of a client that has gone, or parks it if it exceeds a limit.
+// A full vhost drops it.
 func (v *VHost) PublishWill(c *command.Publish) {
 	v.Meter.Charge(meter.Message, 1)
 	var r command.Result
 	if v.Publish(0, c, &r); r.Err != nil && r.Err.Limit {
-		v.Seen.ParkedCost++
-		v.park(v.Store.NewMessage(v.exchangeName(c.Exchange), c.Key, command.WithoutBCC(c.Properties), c.Body))
+		msg := v.Store.NewMessage(v.exchangeName(c.Exchange), c.Key, command.WithoutBCC(c.Properties), c.Body)
+		if v.Store.KeepAll || v.admitOwn(msg) {
+			v.Seen.ParkedCost++
+			v.park(msg)
+		}
 	}
 }
