@@ -70,18 +70,17 @@ func TestPatternsReleaseMemory(t *testing.T) {
 	}
 	for _, text := range []string{`^((?!secret).)*$`, `^(?:abcdefgh){1000}`} {
 		all, before := make([]lazyPattern, 20), heap()
-		var busy []*pattern // as a client that publishes during each garbage collection
 		for i := range all {
 			all[i].text = text
+			p := all[i].get() // as a client that publishes during each garbage collection
 			all[i].fits(strings.Repeat("a", 20_000))
-			if p := all[i].get(); p.slow != nil {
-				busy = append(busy, p)
+			if p.slow != nil && all[i].get() == p {
+				t.Fatalf("%s keeps the stack of a long match", text)
 			}
 		}
 		if each := (heap() - before) / int64(len(all)); each > 64<<10 {
 			t.Errorf("%s keeps %d bytes", text, each)
 		}
 		runtime.KeepAlive(all)
-		runtime.KeepAlive(busy)
 	}
 }
