@@ -7,6 +7,7 @@ import (
 	"warren/fsm/command"
 	"warren/fsm/internal/encoding"
 	"warren/fsm/internal/sorted"
+	"warren/fsm/limit"
 )
 
 // A parameterKey names a parameter within its vhost.
@@ -26,6 +27,15 @@ func sortedParameters(m map[parameterKey]Parameter) []parameterKey {
 	return keys
 }
 
+// maxGlobals limits global parameters, because the machine stops while a snapshot sorts them.
+const maxGlobals = 10_000
+
+// ownGlobal reports whether the machine reads a global parameter. maxGlobals never refuses these.
+func ownGlobal(name string) bool {
+	_, isLimit := limit.Find(name)
+	return isLimit || name == command.GlobalConsumerTimeout || name == command.GlobalEventVHost
+}
+
 // applyToParameters carries out a command on parameters; false if cmd is none. The nodes check the
 // values, because later versions may allow more.
 func (m *Machine) applyToParameters(cmd command.Command, r *command.Result) bool {
@@ -37,7 +47,9 @@ func (m *Machine) applyToParameters(cmd command.Command, r *command.Result) bool
 	case *command.GlobalParameterPut:
 		if m.shared.Resumed() {
 			m.awaitGlobal(c.Name)
-		} else if _, ok := m.global[c.Name]; !ok || !c.IfMissing {
+		} else if _, ok := m.global[c.Name]; !ok && len(m.global) >= maxGlobals && !ownGlobal(c.Name) {
+			r.Err = command.RefuseLimit(command.PreconditionFailed, "another global parameter exceeds the limit of %d", maxGlobals)
+		} else if !ok || !c.IfMissing {
 			m.global[c.Name] = c.Value
 			m.parameterChanges++
 			m.globalChanged(c.Name)

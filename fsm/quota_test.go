@@ -277,3 +277,15 @@ func TestCongestion(t *testing.T) {
 		}
 	}
 }
+
+func TestGlobalParametersAreLimited(t *testing.T) {
+	f := newFeed(t)
+	f.many(10_000, func(i int) command.Command { return &command.GlobalParameterPut{Name: fmt.Sprint(i), Value: "1"} })
+	f.refusals = true
+	for name, want := range map[string]bool{"0": true, "max_users": true, "another": false} {
+		f.do(&command.GlobalParameterPut{Name: name, Value: "2"})
+		if value, _ := f.m.GlobalParameter(name); (value == "2") != want {
+			t.Errorf("%s is %q", name, value)
+		}
+	}
+}
