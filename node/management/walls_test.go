@@ -56,7 +56,7 @@ func TestPolicymakerStaysBelowLimits(t *testing.T) {
 
 func TestManyTags(t *testing.T) {
 	a := newAPI(t)
-	a.do("PUT", "/api/users/guest/tags", `{"tags":"administrator`+strings.Repeat(",t", 100)+`"}`, 400, `{"reason":"user 'guest' has 101 tags, the limit is 100"}`)
+	a.do("PUT", "/api/users/guest/tags", `{"tags":"administrator`+strings.Repeat(",t", 100)+`"}`, 400, `{"reason":"there are 101 tags, the limit is 100"}`)
 }
 
 func TestEventVHost(t *testing.T) {

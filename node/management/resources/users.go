@@ -114,7 +114,7 @@ func (c *call) getUser() error {
 // A tagList is a JSON list, or a string with commas as before RabbitMQ 3.9.
 type tagList []string
 
-func (c *call) tagsOf(v any) (tagList, error) {
+func tagsOf(v any) (tagList, error) {
 	var all []string
 	switch v := v.(type) {
 	case string:
@@ -133,7 +133,10 @@ func (c *call) tagsOf(v any) (tagList, error) {
 	for i := range all {
 		all[i] = strings.TrimSpace(all[i])
 	}
-	return slices.DeleteFunc(all, func(t string) bool { return t == "" }), nil
+	if all = slices.DeleteFunc(all, func(t string) bool { return t == "" }); len(all) > access.MaxTags {
+		return nil, request.BadRequest("there are %d tags, the limit is %d", len(all), access.MaxTags)
+	}
+	return all, nil
 }
 
 type userBody struct {
@@ -196,7 +199,7 @@ func (c *call) userCommand(name string, body *userBody) (*command.UserPut, error
 	if tags == nil {
 		return nil, request.BadRequest("tags_not_present")
 	}
-	list, err := c.tagsOf(tags)
+	list, err := tagsOf(tags)
 	if err != nil {
 		return nil, err
 	}
@@ -284,7 +287,7 @@ func (c *call) putTags() error {
 	if err := c.Decode(&body); err != nil {
 		return err
 	}
-	tags, err := c.tagsOf(body.Tags)
+	tags, err := tagsOf(body.Tags)
 	if err != nil {
 		return err
 	}

@@ -6,10 +6,8 @@ import (
 	"errors"
 	"net/http"
 	"slices"
-	"strings"
 
 	"warren/fsm"
-	"warren/fsm/access"
 	"warren/fsm/command"
 	"warren/fsm/quota"
 	"warren/node/management/request"
@@ -173,22 +171,11 @@ func (c *call) grantAll(vhost string) error {
 
 // parseTags reads a list of tags, or a string with commas.
 func parseTags(b json.RawMessage) ([]string, error) {
-	var list []string
-	if err := json.Unmarshal(b, &list); err != nil { // null is an empty list
-		var text string
-		if err := json.Unmarshal(b, &text); err != nil {
-			return nil, request.BadRequest("tags must be a string or a list of strings")
-		}
-		for tag := range strings.SplitSeq(text, ",") {
-			if tag = strings.TrimSpace(tag); tag != "" {
-				list = append(list, tag)
-			}
-		}
+	var v any
+	if err := json.Unmarshal(b, &v); err == nil && v == nil {
+		return nil, nil
 	}
-	if len(list) > access.MaxTags {
-		return nil, request.BadRequest("there are %d tags, the limit is %d", len(list), access.MaxTags)
-	}
-	return list, nil
+	return tagsOf(v)
 }
 
 func (c *call) deleteVHost() error {
