@@ -299,7 +299,7 @@ func (n *Node) open() (err error) {
 // openMachine creates the state machine, and the proposer of its commands.
 func (n *Node) openMachine() {
 	n.usage.wake, n.usage.rejections = make(chan struct{}, 1), make(map[string]rejections)
-	n.streams = streams.New(func(f func(*fsm.Machine)) { n.replica.View(f) }, func() int64 { return n.replica.BytesApplied() }) // exists before the first entry is applied
+	n.streams = streams.New(func(f func(*fsm.Machine)) { n.replica.View(f) }) // exists before the first entry is applied
 	n.replica = replica.New(replica.Config{
 		Disk: n.disk, Node: n.id, MessageMemory: n.cfg.MessageMemory,
 		OnApply:  n.latencies.Apply.Took,

@@ -63,7 +63,7 @@ func newCluster(t testing.TB) *cluster {
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		f(k.machine)
-	}, func() int64 { return 0 })
+	})
 	k.openEpoch()
 	go k.run()
 	return k

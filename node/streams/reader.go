@@ -2,7 +2,6 @@ package streams
 
 import (
 	"sync/atomic"
-	"time"
 
 	"warren/fsm"
 )
@@ -18,12 +17,9 @@ type Reader struct {
 
 	more    atomic.Bool // the stream may have messages from next on
 	held    []fsm.StreamMessage
-	bytes   atomic.Int64   // of the last part read, until all of it is returned
-	reading bool           // from disk
-	read    chan part      // has room: there is one read at a time
-	info    fsm.StreamInfo // at the last read
-	urgent  bool           // it has been at the end of the stream, or retention removes messages
-	rests   atomic.Bool
+	bytes   atomic.Int64 // of the last part read, until all of it is returned
+	reading bool         // from disk
+	read    chan part    // has room: there is one read at a time
 	closed  atomic.Bool
 	empty   int // reads in a row that found no message that the consumer wants
 	failed  int // reads in a row
@@ -105,20 +101,12 @@ func (r *Reader) fill() (bool, error) {
 			return false, nil
 		}
 	}
-	if r.rests.Load() {
-		return false, nil
-	}
 	if !r.more.Swap(false) { // before the look at the stream, so that no growth is missed
 		return false, nil
 	}
 	r.next.Bytes = r.streams.share()
 	var at *fsm.StreamPart
-	r.streams.view(func(m *fsm.Machine) {
-		at, _ = m.ReadStream(r.queue.vhost, r.queue.name, &r.next)
-		info, _ := m.Stream(r.queue.vhost, r.queue.name)
-		r.urgent = r.urgent || at == nil || r.info.ID == info.ID && r.info.First != info.First
-		r.info = info
-	})
+	r.streams.view(func(m *fsm.Machine) { at, _ = m.ReadStream(r.queue.vhost, r.queue.name, &r.next) })
 	if at == nil { // the end of the stream, or it is deleted
 		return false, nil
 	}
@@ -168,7 +156,6 @@ func (r *Reader) take(p part) (bool, error) {
 	r.held, r.next.From = p.messages, p.next
 	if len(p.messages) > 0 {
 		r.empty = 0
-		r.rest()
 		return true, nil
 	}
 	if r.empty++; r.empty%mostEmpty == 0 {
@@ -176,20 +163,4 @@ func (r *Reader) take(p part) (bool, error) {
 		return false, nil
 	}
 	return true, nil
-}
-
-// rest lets publishers go first if the consumer replays old messages: the next read waits. Consumers
-// that only fell behind do not wait, and neither do those that retention could overtake.
-func (r *Reader) rest() {
-	if r.urgent || r.info.Newest-r.held[len(r.held)-1].At < replayAge {
-		return
-	}
-	if wait := r.streams.pace.read(len(r.held), sizeOf(r.held)); wait > 0 {
-		r.rests.Store(true)
-		time.AfterFunc(wait, func() {
-			r.streams.pace.rested()
-			r.rests.Store(false)
-			r.wake()
-		})
-	}
 }

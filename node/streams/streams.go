@@ -14,7 +14,6 @@ import (
 type Streams struct {
 	view  func(func(*fsm.Machine))
 	disks chan struct{} // has a value for each read of a disk under way
-	pace  pace
 
 	mu      sync.Mutex
 	readers map[queue]map[*Reader]struct{}
@@ -39,10 +38,9 @@ const (
 	mostDisks = 8
 )
 
-// New returns a Streams without readers. view gives f the replica, as replica.Replica.View does;
-// applied returns how many bytes of the log the replica has applied.
-func New(view func(f func(*fsm.Machine)), applied func() int64) *Streams {
-	return &Streams{view: view, pace: pace{applied: applied, processors: runtime.GOMAXPROCS(0)}, disks: make(chan struct{}, mostDisks),
+// New returns a Streams without readers. view gives f the replica, as replica.Replica.View does.
+func New(view func(f func(*fsm.Machine))) *Streams {
+	return &Streams{view: view, disks: make(chan struct{}, mostDisks),
 		readers: make(map[queue]map[*Reader]struct{}), vhosts: make(map[string]*vhost)}
 }
 
@@ -84,7 +82,7 @@ func (s *Streams) add(r *Reader) {
 	s.count++
 	if r.vhost = s.vhosts[r.queue.vhost]; r.vhost == nil {
 		// A read also decodes and filters, so it needs a processor.
-		r.vhost = &vhost{disks: make(chan struct{}, min(s.pace.processors, mostDisks-1))}
+		r.vhost = &vhost{disks: make(chan struct{}, min(runtime.GOMAXPROCS(0), mostDisks-1))}
 		s.vhosts[r.queue.vhost] = r.vhost
 	}
 	r.vhost.readers++
