@@ -78,7 +78,7 @@ var allowedImports = map[string][]string{
 	"cmd/internal":              {"node/alarm", "node/suggest"},
 	"cmd/warren":                {"node", "node/alarm", "node/datadir", "node/statefulset", "node/suggest", "cmd/warren/...", "cmd/internal/..."},
 	"cmd/warrenctl":             {"cmd/warrenctl/...", "cmd/internal/...", "node/shovel", "node/suggest", "protocol"},
-	"cmd/warrenperf":            {"cmd/warrenperf/...", "cmd/internal/usage", "protocol", "protocol/wire"},
+	"cmd/warrenperf":            {"cmd/warrenperf/...", "cmd/internal/usage", "protocol", "protocol/mqtt", "protocol/wire"},
 	"integration/tutorial":      {"integration/tutorial/..."},
 	"integration":               {"integration/harness"},
 	"integration/harness":       {},

@@ -14,6 +14,7 @@ import (
 // settings are load.Options in the form of the command line.
 type settings struct {
 	load.Options
+	mqtt    bool
 	uris    []string
 	flags   []string
 	seconds float64
@@ -24,8 +25,12 @@ type settings struct {
 
 // parse completes the options.
 func (s *settings) parse() error {
+	parseURI := client.ParseURI
+	if s.mqtt {
+		parseURI = client.ParseMQTTURI
+	}
 	for _, u := range s.uris {
-		e, err := client.ParseURI(u)
+		e, err := parseURI(u)
 		if err != nil {
 			return fmt.Errorf("--uris: %w", err)
 		}
@@ -60,9 +65,15 @@ func (s *settings) parse() error {
 func (s *settings) common(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringSliceVar(&s.uris, "uris", []string{"amqp://localhost"}, "`URI`s of the nodes, separated by commas; connections use them round-robin")
-	f.StringSliceVar(&s.uris, "uri", []string{"amqp://localhost"}, "`URI` of a node, the same as --uris")
-	f.DurationVar(&s.Shutdown, "shutdown-timeout", 10*time.Second, "`DURATION` to wait at the end for outstanding confirms and for connections to close")
+	local := []string{"amqp://localhost"}
+	if s.mqtt {
+		local = []string{"mqtt://localhost"}
+	}
+	f.StringSliceVar(&s.uris, "uris", local, "`URI`s of the nodes, separated by commas; connections use them round-robin")
+	f.StringSliceVar(&s.uris, "uri", local, "`URI` of a node, the same as --uris")
+	if s.Shutdown = 10 * time.Second; !s.mqtt {
+		f.DurationVar(&s.Shutdown, "shutdown-timeout", s.Shutdown, "`DURATION` to wait at the end for outstanding confirms and for connections to close")
+	}
 	f.IntSliceVar(&s.ServerPIDs, "server-pids", nil, "`PID`s of the brokers, to report their CPU time and memory; default: those behind URIs of this machine")
 	s.Queues, s.MultiAck, s.QueuePattern = 1, 1, "warrenperf-%d"
 	s.IdleTimeout = 10 * time.Second
@@ -70,7 +81,11 @@ func (s *settings) common(cmd *cobra.Command) {
 
 // timed adds the flags for the duration.
 func (s *settings) timed(cmd *cobra.Command, seconds float64) {
-	cmd.Flags().Float64VarP(&s.seconds, "time", "z", seconds, "`SECONDS` to measure; 0: until the given numbers of messages are reached")
+	usage := "`SECONDS` to measure"
+	if !s.mqtt {
+		usage += "; 0: until the given numbers of messages are reached"
+	}
+	cmd.Flags().Float64VarP(&s.seconds, "time", "z", seconds, usage)
 }
 
 func (s *settings) warm(cmd *cobra.Command) {

@@ -11,7 +11,7 @@ func rootCommand() *cobra.Command {
 	var out output
 	cmd := &cobra.Command{
 		Use:   "warrenperf",
-		Short: "Put load on an AMQP 0-9-1 broker and measure it",
+		Short: "Put load on an AMQP 0-9-1 or MQTT broker and measure it",
 		Long: `Put load on an AMQP 0-9-1 broker and measure rates and latencies.
 
 Producers publish to queues and consumers consume from them, each with its own
@@ -42,6 +42,6 @@ PerfTest where it has them.`,
 	s.counts(cmd)
 	s.topology(cmd)
 	out.flags(cmd)
-	cmd.AddCommand(backlogCommand(), rpcCommand(), declareCommand(), suiteCommand(), growthCommand())
+	cmd.AddCommand(backlogCommand(), rpcCommand(), declareCommand(), mqttCommand(), suiteCommand(), growthCommand())
 	return cmd
 }

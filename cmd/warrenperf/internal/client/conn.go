@@ -63,13 +63,7 @@ const Channel uint16 = 1
 func Dial(ctx context.Context, e Endpoint, name string) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	var dialer interface {
-		DialContext(ctx context.Context, network, addr string) (net.Conn, error)
-	} = &net.Dialer{}
-	if e.TLS {
-		dialer = &tls.Dialer{Config: &tls.Config{ServerName: e.Host}}
-	}
-	socket, err := dialer.DialContext(ctx, "tcp", e.Addr())
+	socket, err := e.dial(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -84,6 +78,13 @@ func Dial(ctx context.Context, e Endpoint, name string) (*Conn, error) {
 		return nil, fmt.Errorf("connect to %s: %w", e.Addr(), err)
 	}
 	return c, nil
+}
+
+func (e Endpoint) dial(ctx context.Context) (net.Conn, error) {
+	if e.TLS {
+		return (&tls.Dialer{Config: &tls.Config{ServerName: e.Host}}).DialContext(ctx, "tcp", e.Addr())
+	}
+	return new(net.Dialer).DialContext(ctx, "tcp", e.Addr())
 }
 
 // New returns a Conn for a fresh socket.

@@ -161,7 +161,7 @@ func (c *Counts) unusual() func(yield func(string, uint64) bool) {
 func PrintLatencies(w io.Writer, title string, byName map[string]*Latency) {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	head := false
-	for _, name := range []string{"confirm", "end-to-end", "round trip", "declaration"} {
+	for _, name := range []string{"confirm", "end-to-end", "round trip", "declaration", "connect"} {
 		l := byName[name]
 		if l == nil {
 			continue

@@ -1,4 +1,4 @@
-// Package load puts load on an AMQP 0-9-1 broker, with each producer and consumer on its own
+// Package load puts load on an AMQP 0-9-1 or MQTT broker, with each producer and consumer on its own
 // connection, and measures rates and latencies. Messages cost no allocation: each is a copy of a
 // template, publish times are in a ring buffer, and a burst of frames shares one lock and one clock
 // reading.
@@ -90,8 +90,7 @@ type runner struct {
 	consumers []*consumer
 	received  atomic.Uint64
 	server    string
-	begun     int64     // when the first client began, or with producers the first of these
-	beganAt   time.Time // the same
+	begun     int64 // when the first client began, or with producers the first of these
 	idleErr   error
 }
 
@@ -105,7 +104,7 @@ func runPhase(ctx context.Context, o *Options, p phase) (*Report, error) {
 	report := &Report{Server: r.server}
 	r.start(ctx)
 	m.restart()
-	err := r.measure(ctx, m, report)
+	err := measure(ctx, o, r, m, r.progress, report, r.begun)
 	r.finish(ctx)
 	report.Errors = append(report.Errors, r.errors()...)
 	return report, err
@@ -169,7 +168,7 @@ func (r *runner) drop() {
 // until all consumers have subscribed, because subscribing to thousands of queues takes much longer
 // under load.
 func (r *runner) start(ctx context.Context) {
-	r.begun, r.beganAt = now(), time.Now()
+	r.begun = now()
 	for _, c := range r.consumers {
 		c.start()
 	}
@@ -180,7 +179,7 @@ func (r *runner) start(ctx context.Context) {
 	}
 	begin := now()
 	if len(r.producers) > 0 {
-		r.begun, r.beganAt = begin, time.Now()
+		r.begun = begin
 	}
 	for i, p := range r.producers {
 		var phase float64
@@ -191,11 +190,18 @@ func (r *runner) start(ctx context.Context) {
 	}
 }
 
-// measure waits for the end of the measurement, and fills in the report.
-func (r *runner) measure(ctx context.Context, m *meter, report *Report) error {
-	begin, beginStamp := r.beganAt, r.begun
+// A workload is a set of running clients.
+type workload interface {
+	take(into *sample) // moves their results to a sample
+	recent() int64     // the time of the last confirm or delivery
+	ended() bool       // all work is done, or cannot be finished
+}
+
+// measure waits for the end of a workload that began at a time, and fills in the report.
+func measure(ctx context.Context, o *Options, r workload, m *meter, progress io.Writer, report *Report, beginStamp int64) error {
+	begin := time.Now().Add(-since(beginStamp, now()))
 	lastLine := begin
-	warm := r.o.Warmup == 0
+	warm := o.Warmup == 0
 	var total, second sample
 	ticker := time.NewTicker(poll)
 	defer ticker.Stop()
@@ -208,17 +214,17 @@ func (r *runner) measure(ctx context.Context, m *meter, report *Report) error {
 		}
 		at := time.Now()
 		// Check first, so that the last sample includes the event that ended the run.
-		end = end || r.ended() || warm && r.o.Time > 0 && at.Sub(begin) >= r.o.Time
+		end = end || r.ended() || warm && o.Time > 0 && at.Sub(begin) >= o.Time
 		if over := at.Sub(lastLine); over >= time.Second || end {
 			second.reset()
 			r.take(&second)
 			total.merge(&second)
-			if r.progress != nil && over >= time.Second {
-				progressLine(r.progress, at.Sub(begin), &second, over)
+			if progress != nil && over >= time.Second {
+				progressLine(progress, at.Sub(begin), &second, over)
 			}
 			lastLine = at
 		}
-		if !warm && at.Sub(begin) >= r.o.Warmup {
+		if !warm && at.Sub(begin) >= o.Warmup {
 			r.take(&second)
 			total.reset()
 			warm, begin, beginStamp, lastLine = true, at, now(), at
@@ -229,7 +235,7 @@ func (r *runner) measure(ctx context.Context, m *meter, report *Report) error {
 	if last := r.recent(); err == nil && r.ended() && last > beginStamp {
 		elapsed = since(beginStamp, last)
 	}
-	report.fill(&total, elapsed, r.o.Size)
+	report.fill(&total, elapsed, o.Size)
 	report.CPU, report.Resident = m.read(), m.resident()
 	return err
 }

@@ -73,3 +73,10 @@ func (s *stats) recent() int64 {
 }
 
 func since(stamp, at int64) time.Duration { return time.Duration(at - stamp) }
+
+// update lets f count events.
+func (s *stats) update(f func(*sample)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f(&s.cur)
+}
