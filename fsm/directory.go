@@ -21,6 +21,7 @@ type listing struct {
 	parameters  map[parameterKey]Parameter
 	sessions    map[string]*session  // by client
 	clients     sorted.Set[*session] // the same, by age
+	connected   int                  // sessions whose clients are connected
 
 	sessionsPeak shrink.Peak
 }

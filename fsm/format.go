@@ -68,7 +68,8 @@ Optional state is in sections (sections.go). An unknown tag is an error.
     62         counted connections: count; epoch, number, vhost, user, count, channels
     63         a Seed was applied: 1
     90         sessions of MQTT clients: vhost, client, id, epoch and number of the connection, expiry, will,
-               its delay, lease time at which the client left, time until which its timer is postponed, progress
+               its delay, lease time at which the client left, time until which its timer is postponed, progress,
+               time at which the client left
     91         per channel that remembers something of QoS 2: epoch, connection, number; ordinals of deliveries that
                the client has received: distance; 0; identifiers of its publishes: distance; 0
     92         per vhost with retained messages: vhost; topics: name, distance of the message's sequence (zigzag)

@@ -201,7 +201,7 @@ func (m *Machine) blocked(e *epoch, cmd command.Command) bool {
 func answersAfterJobs(kind command.Kind) bool {
 	switch kind {
 	case command.KindQueueDelete, command.KindQueuePurge, command.KindExchangeDelete, command.KindVHostDelete,
-		command.KindChannelClose, command.KindConnectionClose, command.KindSessionClose:
+		command.KindChannelClose, command.KindConnectionClose, command.KindSessionClose, command.KindSessionEnd:
 		return true
 	}
 	return false

@@ -419,6 +419,8 @@ func (m *Machine) execute(e *epoch, cmd command.Command, r *command.Result) erro
 		r.Err = m.openSession(e, c, r)
 	case *command.SessionClose:
 		m.closeSession(e, c)
+	case *command.SessionEnd:
+		r.Err = m.endByOperator(c)
 	case *command.SessionSave:
 		if s := e.session(c.Conn); s != nil {
 			s.progress = c.Progress

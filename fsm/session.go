@@ -2,8 +2,6 @@ package fsm
 
 import (
 	"cmp"
-	"slices"
-	"strings"
 
 	"warren/fsm/command"
 	"warren/fsm/internal/due"
@@ -29,6 +27,7 @@ type session struct {
 	willDelay     uint64
 	progress      []byte // see command.SessionSave
 	left          int64  // lease time at which the client left, if it is away
+	leftAt        int64  // the machine's time then, for operators
 	notBefore     int64  // postpones its timer: see sessionDue
 	timer         due.Item
 	account       *quota.Account
@@ -168,11 +167,12 @@ func (m *Machine) closeSession(e *epoch, c *command.SessionClose) {
 // connection held.
 func (m *Machine) detach(c *connection) {
 	s := c.session
-	s.left, s.notBefore = m.LeaseTime(), 0
+	s.left, s.leftAt, s.notBefore = m.LeaseTime(), m.shared.Now, 0
 	if s.expiry > 0 {
 		m.handOver(s, m.away, m.away.connection(s.id))
 	} else {
-		c.session, s.conn, s.epoch = nil, nil, 0
+		c.session, s.conn = nil, nil
+		m.setEpoch(s, 0)
 		if len(s.will) == 0 {
 			m.endSession(s)
 			return
@@ -194,6 +194,9 @@ func (s *session) Compare(o *session) int { return cmp.Compare(s.id, o.id) }
 func (v *listing) addSession(s *session) {
 	v.sessions[s.client] = s
 	v.clients.Add(s)
+	if s.epoch != 0 {
+		v.connected++
+	}
 }
 
 // DropSessions implements vhost.Callbacks. Wills are not published.
@@ -232,7 +235,38 @@ func (m *Machine) handOver(s *session, e *epoch, to *connection) {
 	if s.epoch == 0 {
 		m.away.tidy(from)
 	}
-	s.epoch, s.conn = e.number, to
+	s.conn = to
+	m.setEpoch(s, e.number)
+}
+
+func (m *Machine) setEpoch(s *session, epoch uint64) {
+	m.vhosts[s.vhost].connected += int(min(epoch, 1)) - int(min(s.epoch, 1))
+	s.epoch = epoch
+}
+
+// endByOperator disconnects a client and ends its session.
+func (m *Machine) endByOperator(c *command.SessionEnd) *command.Error {
+	v := m.vhosts[c.VHost]
+	if v == nil {
+		return errNoVHost(c.VHost)
+	}
+	s := v.sessions[c.Client]
+	if s == nil {
+		return command.Refuse(command.NotFound, "no session of client '%s' in vhost '%s'", c.Client, c.VHost)
+	}
+	if !c.Will {
+		s.will = nil
+		s.recount()
+	}
+	if s.epoch != 0 {
+		to := command.Owner{Epoch: s.epoch, Channel: command.Channel{Conn: s.conn.number}}
+		m.shared.Effect(command.Effect{Kind: command.EffectSessionTaken, To: to, Tag: command.EndedByOperator})
+		m.closeHeld(m.epochOf(to), s.conn)
+	}
+	if v.sessions[c.Client] == s {
+		m.endSession(s)
+	}
+	return nil
 }
 
 // endSession ends the session of a client that is away.
@@ -323,39 +357,6 @@ func (m *Machine) publishOnce(e *epoch, v *vhost.VHost, c *command.Publish, r *c
 	if v.Publish(e.number, c, r); r.Err == nil && !r.Rejected {
 		ch.Remember(c.Identifier)
 	}
-}
-
-// SessionInfo describes the session of an MQTT client.
-type SessionInfo struct {
-	VHost, Client string
-	Owner         command.Owner // the connection that has it; Epoch 0: none, the client is away
-	Expiry        uint64        // see command.SessionOpen
-	Ends          int64         // when it ends if the client stays away, in milliseconds since the Unix epoch; 0: see Expiry
-	Will          bool          // a will may be published
-	Unsettled     int           // deliveries
-}
-
-func (s *session) describe() SessionInfo {
-	info := SessionInfo{VHost: s.vhost, Client: s.client, Expiry: s.expiry, Will: len(s.will) > 0}
-	info.Ends, _ = s.endsAt()
-	if c := s.conn; c != nil {
-		info.Owner = command.Owner{Epoch: s.epoch, Channel: command.Channel{Conn: c.number}}
-		for _, number := range sorted.Keys(c.channels) {
-			info.Unsettled += c.channels[number].Held()
-		}
-	}
-	return info
-}
-
-// Sessions returns the sessions of a vhost, sorted by client.
-func (m *Machine) Sessions(vhost string) (all []SessionInfo) {
-	if v := m.vhosts[vhost]; v != nil {
-		for s := range v.clients.All() {
-			all = append(all, s.describe())
-		}
-	}
-	slices.SortFunc(all, func(a, b SessionInfo) int { return strings.Compare(a.Client, b.Client) })
-	return all
 }
 
 // unsettledBytes bounds the messages that one call of Unsettled returns.

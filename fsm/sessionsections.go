@@ -35,6 +35,7 @@ func writeSessions(m *Machine, w *encoding.Writer) {
 		w.Uint(uint64(s.left))
 		w.Uint(uint64(s.notBefore))
 		w.Constant(s.progress)
+		w.Uint(uint64(s.leftAt))
 	})
 }
 
@@ -53,7 +54,7 @@ func readSessions(l *loader, r *encoding.Reader) {
 		s := &session{shared: l.shared, vhost: r.String(), client: r.String(), id: r.Bounded(l.shared.LastID), epoch: r.Uint()}
 		conn := r.Uint()
 		s.expiry, s.will, s.willDelay, s.left = r.Uint(), r.Bytes(), r.Uint(), int64(r.Bounded(1<<62))
-		s.notBefore, s.progress = int64(r.Bounded(1<<62)), r.Bytes()
+		s.notBefore, s.progress, s.leftAt = int64(r.Bounded(1<<62)), r.Bytes(), int64(r.Bounded(1<<62))
 		if r.Err() != nil {
 			return
 		}
@@ -112,6 +113,15 @@ func (m *Machine) checkSessions() error {
 			err = fmt.Errorf("the session of client %q has the connection of another one", s.client)
 		}
 	})
+	for _, name := range sorted.Keys(m.vhosts) {
+		connected := 0
+		for s := range m.vhosts[name].clients.All() {
+			connected += int(min(s.epoch, 1))
+		}
+		if counted := m.vhosts[name].connected; counted != connected {
+			err = fmt.Errorf("vhost %q counts %d of %d connected clients", name, counted, connected)
+		}
+	}
 	for _, e := range m.owners() {
 		for _, number := range sorted.Keys(e.connections) {
 			switch c := e.connections[number]; {

@@ -29,6 +29,7 @@ type (
 	BrowseQuery     = vhost.BrowseQuery
 	BrowsedMessage  = queue.Browsed
 	RetainedMessage = queue.RetainedMessage
+	RetainedEntry   = queue.RetainedEntry
 	StreamInfo      = queue.StreamInfo
 	StreamQuery     = queue.StreamQuery
 	StreamPart      = queue.StreamPart

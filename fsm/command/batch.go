@@ -282,6 +282,8 @@ var makers = [...]func() Command{
 	KindSessionOpen:          func() Command { return new(SessionOpen) },
 	KindSessionClose:         func() Command { return new(SessionClose) },
 	KindSessionSave:          func() Command { return new(SessionSave) },
+	KindSessionEnd:           func() Command { return new(SessionEnd) },
+	KindRetainedDelete:       func() Command { return new(RetainedDelete) },
 	KindCapacity:             func() Command { return new(Capacity) },
 	KindSetClockOffset:       func() Command { return new(SetClockOffset) },
 	KindForget:               func() Command { return new(Forget) },

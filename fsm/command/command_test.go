@@ -70,6 +70,8 @@ func samples() []Command {
 		&GlobalParameterClear{Name: "n"},
 		&SessionOpen{VHost: "v", Client: "c", Conn: 1 << 40, Clean: true, Expiry: Forever, Will: []byte{1}, WillDelay: math.MaxUint64},
 		&SessionClose{Conn: 1 << 40, Expiry: Forever, Will: true, Unsent: math.MaxUint64},
+		&SessionEnd{VHost: "/", Client: "c", Will: true},
+		&RetainedDelete{VHost: "/", Topics: []string{"a/b", "c"}},
 		&SessionSave{Conn: 7, Progress: []byte("p")},
 		&Forget{Channel: ch, Identifier: math.MaxUint16},
 	}

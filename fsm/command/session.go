@@ -8,11 +8,20 @@ const (
 	KindSessionClose Kind = 91
 	KindForget       Kind = 92
 	KindSessionSave  Kind = 93
+
+	KindSessionEnd     Kind = 98
+	KindRetainedDelete Kind = 99
 )
 
 // EffectSessionTaken: another connection has opened the session of the connection To.Conn, which
-// holds nothing of it any more and must close.
+// holds nothing of it any more and must close. If Tag is EndedByOperator, SessionEnd caused it.
 const EffectSessionTaken EffectKind = 90
+
+// EndedByOperator is a Tag of EffectSessionTaken.
+const EndedByOperator = "operator"
+
+// SubscriptionPrefix begins the names of the queues that serve MQTT subscriptions.
+const SubscriptionPrefix = "mqtt-subscription-"
 
 // Forever as the expiry of a session means that it never ends.
 const Forever uint64 = math.MaxUint64
@@ -101,3 +110,36 @@ func (m *Forget) Append(dst []byte) []byte {
 	return appendUint(appendChannel(dst, m.Channel), uint64(m.Identifier))
 }
 func (m *Forget) decode(c *cursor) { m.Channel, m.Identifier = c.channel(), c.uint16() }
+
+// SessionEnd ends the session of a client, connected or not, for an operator.
+type SessionEnd struct {
+	VHost, Client string
+	Will          bool // publish the will now; else discard it
+}
+
+func (*SessionEnd) Kind() Kind   { return KindSessionEnd }
+func (m *SessionEnd) In() string { return m.VHost }
+func (m *SessionEnd) Append(dst []byte) []byte {
+	return appendFlags(appendStrings(dst, m.VHost, m.Client), m.Will)
+}
+func (m *SessionEnd) decode(c *cursor) {
+	c.strings(&m.VHost, &m.Client)
+	c.flags(&m.Will)
+}
+
+// RetainedDelete deletes the retained messages of at most MaxRetainedDelete topics. Subscribers are
+// not told. Result.Messages is the number of deleted messages.
+type RetainedDelete struct {
+	VHost  string
+	Topics []string
+}
+
+// MaxRetainedDelete keeps the cost of a RetainedDelete near a millisecond.
+const MaxRetainedDelete = 1000
+
+func (*RetainedDelete) Kind() Kind   { return KindRetainedDelete }
+func (m *RetainedDelete) In() string { return m.VHost }
+func (m *RetainedDelete) Append(dst []byte) []byte {
+	return appendList(appendString(dst, m.VHost), m.Topics)
+}
+func (m *RetainedDelete) decode(c *cursor) { m.VHost, m.Topics = c.string(), c.list() }

@@ -52,7 +52,7 @@ func formatResult(r *command.Result) string {
 	switch r.Kind {
 	case command.KindQueueDeclare:
 		parts = append(parts, r.Name, fmt.Sprintf("messages=%d consumers=%d", r.Messages, r.Consumers))
-	case command.KindQueueDelete, command.KindQueuePurge:
+	case command.KindQueueDelete, command.KindQueuePurge, command.KindRetainedDelete:
 		parts = append(parts, fmt.Sprintf("messages=%d", r.Messages))
 	case command.KindMove:
 		parts = append(parts, fmt.Sprintf("moved=%d kept=%d next=%d", r.Messages, r.Kept, r.Next))

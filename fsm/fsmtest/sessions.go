@@ -27,6 +27,12 @@ var sessionMakers = map[string]func(l *line) command.Command{
 	"save-session": func(l *line) command.Command {
 		return &command.SessionSave{Conn: l.conn(), Progress: []byte(l.word())}
 	},
+	"end-session": func(l *line) command.Command {
+		return &command.SessionEnd{VHost: l.vhost(), Client: l.word(), Will: l.flag("will")}
+	},
+	"delete-retained": func(l *line) command.Command {
+		return &command.RetainedDelete{VHost: l.vhost(), Topics: strings.Split(l.word(), ",")}
+	},
 	"forget": func(l *line) command.Command {
 		return &command.Forget{Channel: l.channel(), Identifier: uint16(l.number())}
 	},
@@ -60,13 +66,17 @@ func (g *Generator) clientChannel() command.Channel {
 func (g *Generator) session() command.Command {
 	expiry := [...]uint64{0, 20, 5000, command.Forever, command.Forever}[g.r.IntN(5)]
 	ch := g.clientChannel()
-	switch g.r.IntN(11) {
+	switch g.r.IntN(13) {
 	case 0:
 		return &command.SessionClose{Conn: ch.Conn, Expiry: expiry, Will: g.chance(30), Unsent: uint64(g.r.IntN(4))}
 	case 1:
 		return &command.ConnectionClose{Conn: ch.Conn}
 	case 2:
 		return &command.Forget{Channel: ch, Identifier: uint16(1 + g.r.IntN(4))}
+	case 4:
+		return &command.SessionEnd{VHost: g.vhost(), Client: g.pick("k", "l", "m", "n"), Will: g.chance(50)}
+	case 5:
+		return &command.RetainedDelete{VHost: g.vhost(), Topics: []string{g.pick("t", "t/1"), g.pick("t", "u")}}
 	case 3:
 		return &command.SessionSave{Conn: ch.Conn, Progress: []byte(g.pick("", "p", "q"))}
 	}

@@ -42,6 +42,9 @@ func (ch *Channel) Forget(identifier uint16) {
 	}
 }
 
+// Remembered returns the number of identifiers that the channel remembers.
+func (ch *Channel) Remembered() int { return ch.published.count }
+
 // Identifiers returns the identifiers that the channel remembers, in order.
 func (ch *Channel) Identifiers() (all []uint16) {
 	ch.published.each(func(n uint64, _ struct{}) { all = append(all, uint16(n)) })

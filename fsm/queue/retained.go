@@ -96,6 +96,33 @@ func (r *Retained) lives(sequence uint64) bool {
 	return d == 0 || d > r.q.store.now
 }
 
+// A RetainedEntry is a step in a long list of topics. Expired topics are steps too, so that a reader
+// can pause among many of them.
+type RetainedEntry struct {
+	Topic string
+	Live  bool
+	Bytes int // of the payload
+}
+
+// From iterates over the topics in order, from one that need not exist.
+func (r *Retained) From(topic string) func(yield func(RetainedEntry) bool) {
+	return func(yield func(RetainedEntry) bool) {
+		at, i, _ := r.topics.next(topic, true)
+		for ; at < len(r.topics.blocks); at, i = at+1, 0 {
+			for _, e := range r.topics.blocks[at].all[i:] {
+				entry := RetainedEntry{Topic: e.name, Live: r.lives(e.n)}
+				if entry.Live {
+					chunk, slot, _ := r.q.messages.lookup(e.n)
+					entry.Bytes = int(r.q.messages.chunks[chunk].sizes.at(slot).body)
+				}
+				if !yield(entry) {
+					return
+				}
+			}
+		}
+	}
+}
+
 // lookBytes is how many bytes of a long topic count as one more look.
 const lookBytes = 128
 

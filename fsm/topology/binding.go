@@ -286,6 +286,17 @@ func (t *Topology) Degree(name string, isExchange bool) (from, to int) {
 	return 0, 0
 }
 
+// Subscriptions returns the number of bindings to the queues of MQTT clients.
+func (t *Topology) Subscriptions() int { return t.subscriptions }
+
+// subscriptions returns what the binding adds to Subscriptions.
+func (b *binding) subscriptions() int {
+	if !b.toExchange && strings.HasPrefix(b.destination, command.SubscriptionPrefix) {
+		return 1
+	}
+	return 0
+}
+
 // checkLocal refuses what cannot be bound to x-local-random.
 func checkLocal(id *identity) *command.Error {
 	if id.key != "" {
@@ -333,6 +344,7 @@ func (t *Topology) destination(id identity) (*destination, *command.Error) {
 // link puts a new binding in its lists.
 func (t *Topology) link(b *binding) {
 	t.bindings[b.identity] = b
+	t.subscriptions += b.subscriptions()
 	t.count(b.memory())
 	t.serial++
 	b.serial = t.serial
@@ -363,6 +375,7 @@ func (t *Topology) link(b *binding) {
 // dropBinding removes a binding from its lists.
 func (t *Topology) dropBinding(b *binding) {
 	shrink.Delete(&t.bindings, &t.bindingsPeak, b.identity)
+	t.subscriptions -= b.subscriptions()
 	t.count(-b.memory())
 	t.orderedBindings.Delete(b)
 	t.all.drop(b)

@@ -69,6 +69,8 @@ type Topology struct {
 	bindings  map[identity]*binding
 	all       list // every explicit binding, in the order of creation
 
+	subscriptions int // see Subscriptions
+
 	// The same exchanges and bindings, sorted for work that continues at a cursor.
 	orderedExchanges sorted.Set[*exchange]
 	orderedBindings  sorted.Set[*binding]

@@ -3,6 +3,7 @@ package vhost
 import (
 	"warren/fsm/command"
 	"warren/fsm/internal/encoding"
+	"warren/fsm/meter"
 	"warren/fsm/queue"
 )
 
@@ -56,6 +57,40 @@ func (v *VHost) retain(c *command.Publish) {
 		properties = command.WithoutBCC(properties)
 	}
 	v.retained.messages.Set(topic, v.Store.NewMessage(v.exchangeName(c.Exchange), c.Key, properties, c.Body), expiration(properties))
+}
+
+func (v *VHost) deleteRetained(c *command.RetainedDelete, r *command.Result) *command.Error {
+	v.Meter.Charge(meter.Message, len(c.Topics))
+	for _, topic := range c.Topics {
+		v.Meter.Allocate(len(topic))
+	}
+	if len(c.Topics) > command.MaxRetainedDelete {
+		return command.Refuse(command.PreconditionFailed, "one command deletes at most %d retained messages", command.MaxRetainedDelete)
+	}
+	if kept := v.retained.messages; kept != nil {
+		before := kept.Len()
+		for _, topic := range c.Topics {
+			kept.Set(topic, nil, queue.None)
+		}
+		r.Messages = uint32(before - kept.Len())
+	}
+	return nil
+}
+
+// RetainedSize returns the number of retained messages and the size of their payloads.
+func (v *VHost) RetainedSize() (messages int, bytes uint64) {
+	if v.retained.messages == nil {
+		return 0, 0
+	}
+	return v.retained.messages.Len(), v.retained.messages.Queue().ReadyBytes()
+}
+
+// RetainedFrom iterates over the topics of retained messages in order. It reads no disk.
+func (v *VHost) RetainedFrom(topic string) func(yield func(queue.RetainedEntry) bool) {
+	if v.retained.messages == nil {
+		return func(func(queue.RetainedEntry) bool) {}
+	}
+	return v.retained.messages.From(topic)
 }
 
 // A RetainedQuery selects retained messages. The caller knows MQTT's filters.

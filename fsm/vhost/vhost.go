@@ -196,6 +196,8 @@ func (v *VHost) Apply(epoch uint64, cmd command.Command, r *command.Result) erro
 		r.Err = v.cancelDelayed(c)
 	case *command.Move:
 		r.Err = v.move(epoch, c, r)
+	case *command.RetainedDelete:
+		r.Err = v.deleteRetained(c, r)
 	case *command.Emit:
 		v.Emit(c)
 	default:

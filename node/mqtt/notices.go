@@ -55,6 +55,10 @@ func (c *connection) notice(n *session.Notice) {
 	case session.Cancelled:
 		c.cancelled(n.Tag)
 	case session.Taken:
+		if n.Tag == command.EndedByOperator {
+			c.force(mqtt.AdministrativeAction, "an operator ended the session")
+			break
+		}
 		c.force(mqtt.SessionTakenOver, "another connection has taken over the client identifier")
 	case session.EpochLost:
 		c.s.NextEpoch()

@@ -239,7 +239,7 @@ func (s *Session) Effect(e *command.Effect) {
 	case command.EffectOverdue:
 		s.inbox.add(Notice{Kind: Overdue, Number: e.To.Number, Tag: e.Tag, Timeout: e.Nonce})
 	case command.EffectSessionTaken:
-		s.inbox.add(Notice{Kind: Taken})
+		s.inbox.add(Notice{Kind: Taken, Tag: e.Tag})
 	}
 }
 
