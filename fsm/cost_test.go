@@ -94,8 +94,8 @@ func TestOverdueHasItsPrice(t *testing.T) {
 	}
 }
 
-// TestFilterHasItsPrice checks that one entry, or one browse, does not compare the headers of all
-// messages of a queue, and that the next ones continue.
+// TestFilterHasItsPrice checks that one entry does not compare the headers of all messages of a
+// queue, and that the next ones continue.
 func TestFilterHasItsPrice(t *testing.T) {
 	const headers, messages = 500, 100
 	f := newFeed(t)
@@ -126,21 +126,6 @@ func TestFilterHasItsPrice(t *testing.T) {
 	}
 	if entries < messages/most {
 		t.Errorf("%d entries looked at all", entries)
-	}
-
-	q := &fsm.BrowseQuery{States: fsm.BrowseReady, Most: 10, Filter: c.Filter}
-	looks := 0
-	for looks = 1; looks < 2*messages; looks++ {
-		_, next, ok, err := f.m.Browse("/", "from", q)
-		if !ok || err != nil || next != 0 && (next <= q.From || next > max(q.From, 1)+uint64(4*most)) {
-			t.Fatalf("from %d to %d: %v", q.From, next, err)
-		}
-		if q.From = next; next == 0 {
-			break
-		}
-	}
-	if looks < messages/(4*most) {
-		t.Errorf("%d looks saw all", looks)
 	}
 }
 

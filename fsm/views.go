@@ -26,7 +26,7 @@ type (
 	RetainedQuery   = vhost.RetainedQuery
 	Totals          = vhost.Totals
 	Seen            = vhost.Seen
-	BrowseQuery     = vhost.BrowseQuery
+	BrowseWindow    = queue.Window
 	BrowsedMessage  = queue.Browsed
 	RetainedMessage = queue.RetainedMessage
 	RetainedEntry   = queue.RetainedEntry
@@ -114,9 +114,14 @@ func (m *Machine) QueueStats(vhost, name string) (QueueStats, bool) {
 // Queue returns one queue.
 func (m *Machine) Queue(vhost, name string) (QueueInfo, bool) { return m.in(vhost).Queue(name) }
 
-// Browse returns messages of a queue: see vhost.VHost.Browse.
-func (m *Machine) Browse(vhost, name string, b *BrowseQuery) (all []BrowsedMessage, next uint64, ok bool, err error) {
-	return m.in(vhost).Browse(name, b)
+// Browse returns a window on messages of a queue: see vhost.VHost.Browse.
+func (m *Machine) Browse(vhost, name string, from uint64, states MessageState, most int) *BrowseWindow {
+	return m.in(vhost).Browse(name, from, states, most)
+}
+
+// CountFrom returns the number of messages of a queue from a sequence on.
+func (m *Machine) CountFrom(vhost, name string, from uint64) int {
+	return m.in(vhost).CountFrom(name, from)
 }
 
 // Stream describes a stream; false if there is none of that name.

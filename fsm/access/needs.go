@@ -104,6 +104,11 @@ func Needs(dst []Need, cmd command.Command) []Need {
 		dst = append(dst, queue(Read, c.Queue))
 	case *command.Get:
 		dst = append(dst, queue(Read, c.Queue))
+	case *command.MessageAction:
+		dst = append(dst, queue(Read, c.Queue))
+		if c.Target != "" {
+			dst = append(dst, queue(Write, c.Target))
+		}
 	case *command.Move:
 		dst = append(dst, queue(Read, c.Queue))
 		switch {

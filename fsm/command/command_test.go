@@ -61,8 +61,9 @@ func samples() []Command {
 		&Seed{VHost: "v"},
 		&Move{
 			VHost: "v", Queue: "q", Parked: true, From: math.MaxUint64, Most: math.MaxUint32, To: ToLastDeath, Target: "t", SetKey: true, Key: "k",
-			Filter: Filter{ByExchange: true, ByKey: true, Exchange: "x", RoutingKey: "r", Headers: args},
+			Filter: Filter{ByExchange: true, ByKey: true, Exchange: "x", RoutingKey: "r", Headers: args, MessageID: "m", CorrelationID: "c", Text: "t"},
 		},
+		&MessageAction{VHost: "v", Queue: "q", QueueID: 7, Sequence: math.MaxUint64, Retry: true, Target: "t"},
 		&Emit{VHost: "v", Exchange: "x", Key: []byte("k"), Properties: []byte{0, 0}, Body: []byte("body")},
 		&ParameterPut{VHost: "v", Component: "c", Name: "n", Value: "{}", Author: Author{Name: "a", Loopback: true}},
 		&ParameterClear{VHost: "v", Component: "c", Name: "n"},

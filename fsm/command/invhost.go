@@ -20,6 +20,7 @@ func (m *Consume) In() string         { return m.VHost }
 func (m *Get) In() string             { return m.VHost }
 func (m *Commit) In() string          { return m.VHost }
 func (m *DelayedCancel) In() string   { return m.VHost }
+func (m *MessageAction) In() string   { return m.VHost }
 func (m *Move) In() string            { return m.VHost }
 func (m *Emit) In() string            { return m.VHost }
 

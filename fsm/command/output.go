@@ -56,7 +56,7 @@ type Result struct {
 	Unroutable bool   // Publish: no queue accepted it
 	Rejected   bool   // Publish: a full queue rejected it; Move: it stopped at a full queue
 	NoRoom     string // with Rejected: the limit of the vhost or the disk that the copies exceed, if any
-	Name       string // QueueDeclare: the queue's name
+	Name       string // QueueDeclare, MessageAction: the queue's name
 	Messages   uint32 // QueueDeclare: ready; QueueDelete, QueuePurge: removed; Get: left ready; Move: moved
 	Consumers  uint32 // QueueDeclare
 

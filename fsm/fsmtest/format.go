@@ -54,6 +54,10 @@ func formatResult(r *command.Result) string {
 		parts = append(parts, r.Name, fmt.Sprintf("messages=%d consumers=%d", r.Messages, r.Consumers))
 	case command.KindQueueDelete, command.KindQueuePurge, command.KindRetainedDelete:
 		parts = append(parts, fmt.Sprintf("messages=%d", r.Messages))
+	case command.KindMessageAction:
+		if r.Name != "" {
+			parts = append(parts, "in "+r.Name)
+		}
 	case command.KindMove:
 		parts = append(parts, fmt.Sprintf("moved=%d kept=%d next=%d", r.Messages, r.Kept, r.Next))
 	case command.KindGet:

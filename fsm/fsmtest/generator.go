@@ -17,6 +17,9 @@ import (
 // on few names, so that they meet. Some entries are repeats, leave a gap, or come from an
 // epoch that is gone. Equal seeds give equal entries, as long as Saw is told equal outputs.
 type Generator struct {
+	// Machine lets commands refer to existing messages; nil: they guess.
+	Machine *fsm.Machine
+
 	r         *rand.Rand
 	stamp     int64
 	leaseTime int64             // of the machine

@@ -138,6 +138,7 @@ func newRun(seed uint64) *run {
 
 func (r *run) all(steps int) error {
 	for range steps {
+		r.g.Machine = r.m
 		if err := r.step(r.g.Next()); err != nil {
 			return fmt.Errorf("entry %d: %w", r.index, err)
 		}

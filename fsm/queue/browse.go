@@ -17,58 +17,153 @@ const (
 	IsDelayed                   // set aside, for a retry or to be dead-lettered
 )
 
-// A Browsed is a message as it stands in a queue.
+// A Browsed is a message as it stands in a queue. Its times are milliseconds since the Unix epoch.
 type Browsed struct {
-	Sequence    uint64
+	Sequence    uint64 // in a stream, the offset
 	State       State
 	Redelivered bool
 	Tries       Tries
-	Expires     int64 // the machine's time; 0: never
+	Expires     int64 // 0: never
+	At          int64 // when it entered a stream; 0 in other queues
 	Message     *command.Message
 }
 
-// Limits of one Browse, because the machine waits for it: messages examined, and bytes of records
-// read.
+// Limits of a view that reads from disk, because the machine waits for it: messages examined, and
+// bytes of records read.
 const (
 	browseLooks = 10_000
 	browseBytes = 4 << 20
 )
 
-// Browse passes the messages in the given states to f, in order and from sequence from on, until f
-// returns false. It changes nothing, and limits its work so that the machine does not wait long. It
-// returns the sequence at which to continue, or 0 at the end.
-func (q *Queue) Browse(from uint64, states State, f func(Browsed) bool) (next uint64, err error) {
+// Limits of a Window. Its last message or record may exceed windowBytes.
+const (
+	windowMessages = chunkSize
+	windowSkipped  = 16 * chunkSize  // messages in other states
+	windowBytes    = recordBytes / 2 // of messages in memory and of records
+)
+
+// A Window refers to some consecutive messages of a queue. Read does not need the machine, so
+// neither the disk nor a search delays it.
+type Window struct {
+	QueueID uint64
+
+	name        string
+	disk        command.Records
+	clockOffset int64
+	list        []Browsed        // without the messages that are away
+	records     []command.Record // of the messages in list that are away, in order
+	next        uint64
+	stream      *StreamPart // in place of list; next is then the end of the stream
+	most        int
+}
+
+// Browse returns a window on at most so many messages in the given states, from sequence from on.
+// It changes nothing and reads nothing from disk. The window may be empty although more follow.
+func (q *Queue) Browse(from uint64, states State, most int) *Window {
+	w := &Window{QueueID: q.ID, name: q.Spec.Name, disk: q.store.records, clockOffset: q.store.ClockOffset, most: most}
 	if q.stream != nil {
-		return q.browseStream(from, states, f)
-	}
-	away := newAwayReader(q, browseBytes)
-	looks := 0
-	for at := q.messages.find(from); at < len(q.messages.chunks); at++ {
-		c := q.messages.chunks[at]
-		slot := 0
-		if from > c.base {
-			slot = int(from - c.base)
+		if part := q.ReadStream(StreamQuery{From: from, Bytes: 2 * runSize}); part != nil && states&IsReady != 0 {
+			w.stream, w.next = part, q.stream.next()
 		}
-		for slot = c.present.next(slot); slot < chunkSize; slot = c.present.next(slot + 1) {
+		return w
+	}
+	skipped, bytes := 0, 0
+	for _, c := range q.messages.chunks[q.messages.find(from):] {
+		for slot := c.present.next(int(max(from, c.base) - c.base)); slot < chunkSize; slot = c.present.next(slot + 1) {
 			n, state := c.base+uint64(slot), stateOf(c, slot)
-			if state&states == 0 {
+			if state&states == 0 && skipped < windowSkipped {
+				skipped++
 				continue
 			}
-			if looks == browseLooks {
-				return n, nil
+			m, record := c.at(slot), command.Record{}
+			more := 0 // bytes that this message adds
+			if m != nil {
+				more = m.Size()
+			} else if i, err := c.partOf(slot); err == nil { // otherwise Read fails
+				if record = c.parts[i].record; len(w.records) == 0 || record != w.records[len(w.records)-1] {
+					more = int(record.Size)
+				}
 			}
-			looks++
-			m, err := away.message(c, slot)
-			if m == nil {
-				return n, err
+			if skipped == windowSkipped || len(w.list) == min(most, windowMessages) || more > 0 && bytes >= windowBytes {
+				w.next = n
+				return w
 			}
-			b := Browsed{n, state, c.redelivered.has(slot), c.triesOf(slot), c.deadline(slot), m}
-			if !f(b) {
-				return n, nil
+			if bytes += more; m == nil {
+				w.records = append(w.records, record)
 			}
+			w.list = append(w.list, Browsed{n, state, c.redelivered.has(slot), c.triesOf(slot), w.wallTime(c.deadline(slot)), 0, m})
 		}
 	}
-	return 0, nil
+	return w
+}
+
+func (w *Window) wallTime(ms int64) int64 {
+	if ms == 0 {
+		return 0
+	}
+	return max(0, ms-w.clockOffset)
+}
+
+// Read returns the messages, and the sequence at which to continue, or 0 at the end of the queue.
+// Call it once. The error is an *Unreadable; a new window may avoid it, because a snapshot can
+// remove records meanwhile.
+func (w *Window) Read() (all []Browsed, next uint64, err error) {
+	if w.stream != nil {
+		return w.readStream()
+	}
+	var open command.Record
+	var in *scan
+	for i := range w.list {
+		b := &w.list[i]
+		if b.Message != nil {
+			continue
+		}
+		if record := w.records[0]; in == nil || record != open {
+			data, err := w.disk.Share(record)
+			if err != nil {
+				return nil, 0, &Unreadable{Queue: w.name, Err: err}
+			}
+			open, in = record, &scan{all: data, rest: data}
+		}
+		w.records = w.records[1:]
+		if b.Message, err = in.find(int(b.Sequence % chunkSize)); err != nil {
+			return nil, 0, &Unreadable{Queue: w.name, Err: fmt.Errorf("%w in %+v", err, open)}
+		}
+	}
+	return w.list, w.next, nil
+}
+
+func (w *Window) readStream() (all []Browsed, next uint64, err error) {
+	read, next, err := w.stream.Read()
+	if err != nil {
+		return nil, 0, &Unreadable{Queue: w.name, Err: err}
+	}
+	if len(read) > w.most {
+		read, next = read[:w.most], read[w.most].Offset
+	}
+	all = make([]Browsed, len(read))
+	for i, m := range read {
+		all[i] = Browsed{Sequence: m.Offset, State: IsReady, At: w.wallTime(m.At), Message: m.Message}
+	}
+	if next == w.next {
+		next = 0
+	}
+	return all, next, nil
+}
+
+// CountFrom returns the number of messages in any state from a sequence on.
+func (q *Queue) CountFrom(from uint64) int {
+	if s := q.stream; s != nil {
+		return int(s.next() - min(max(from, s.first()), s.next()))
+	}
+	n := q.messages.count
+	for _, c := range q.messages.chunks {
+		if c.base+chunkSize > from {
+			return n - c.present.within(0, int(max(from, c.base)-c.base))
+		}
+		n -= c.live
+	}
+	return n
 }
 
 func stateOf(c *page, slot int) State {

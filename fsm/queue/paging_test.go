@@ -537,12 +537,11 @@ func TestReadersShareLargeMessages(t *testing.T) {
 	s.Evict()
 	var bodies []*byte
 	for range 3 { // the first read of pages is a copy
-		if _, err := q.Browse(0, IsReady, func(b Browsed) bool {
-			bodies = append(bodies, &b.Message.Body[0])
-			return true
-		}); err != nil {
+		all, _, err := q.Browse(0, IsReady, 1).Read()
+		if err != nil {
 			t.Fatal(err)
 		}
+		bodies = append(bodies, &all[0].Message.Body[0])
 	}
 	if bodies[1] != bodies[2] {
 		t.Error("each reader has its own copy")

@@ -28,14 +28,49 @@ func (q *Queue) Scan(from uint64, parked bool, b *meter.Meter, f func(n uint64, 
 		if b.Spent() {
 			return n
 		}
-		q.chargeRead(b, q.messages.chunks[at], slot)
-		switch f(n, q.last(at, slot)) {
-		case Stop:
+		if q.Visit(n, b, f) == Stop {
 			return n
-		case Take:
-			q.take(n, parked)
 		}
 	}
+}
+
+// Visit is Scan for the message with sequence n, which must be ready or parked.
+func (q *Queue) Visit(n uint64, b *meter.Meter, f func(n uint64, m *command.Message) Step) Step {
+	at, slot, _ := q.messages.lookup(n)
+	parked := q.messages.chunks[at].parked.has(slot)
+	q.chargeRead(b, q.messages.chunks[at], slot)
+	step := f(n, q.last(at, slot))
+	if step == Take {
+		q.take(n, parked)
+	}
+	return step
+}
+
+// StateOf returns the state of the message with sequence n, or 0 if there is none. A dying message
+// is delayed.
+func (q *Queue) StateOf(n uint64) (state State, dying bool) {
+	at, slot, ok := q.messages.lookup(n)
+	if !ok {
+		return 0, false
+	}
+	c := q.messages.chunks[at]
+	return stateOf(c, slot), c.fate(slot) != ""
+}
+
+// DeleteMessage removes a message that is ready, parked or delayed, and counts it as purged.
+func (q *Queue) DeleteMessage(n uint64) {
+	if at, slot, _ := q.messages.lookup(n); q.messages.chunks[at].fate(slot) != "" { // a purge leaves it
+		q.removeDelayed(at, slot)
+		q.Purged++
+		return
+	}
+	q.purge(n)
+}
+
+// RetryNow makes a message ready that waits for a retry.
+func (q *Queue) RetryNow(n uint64) {
+	at, slot, _ := q.messages.lookup(n)
+	q.retry(at, slot)
 }
 
 // seek returns the place of the first message from sequence n on that is ready, or parked.

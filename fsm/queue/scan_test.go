@@ -47,15 +47,9 @@ func TestBrowse(t *testing.T) {
 		var all []Browsed
 		var from uint64
 		for {
-			next, err := q.Browse(from, states, func(b Browsed) bool {
-				if b.Sequence%100 == from%100 && b.Sequence != from { // in pages of odd lengths
-					return false
-				}
-				all = append(all, b)
-				return true
-			})
-			if err != nil {
-				t.Fatal(err)
+			some, next, err := q.Browse(from, states, 77).Read()
+			if all = append(all, some...); err != nil || len(some) > 77 {
+				t.Fatal(len(some), err)
 			}
 			if next == 0 {
 				break
@@ -74,9 +68,39 @@ func TestBrowse(t *testing.T) {
 		t.Errorf("looking brought %d bytes to memory", s.Resident()-resident)
 	}
 	p.fail = errors.New("no disk")
-	var unreadable *Unreadable
-	if _, err := q.Browse(0, IsReady, func(Browsed) bool { return true }); !errors.As(err, &unreadable) {
+	w := q.Browse(0, IsReady, 1) // needs no disk
+	if _, _, err := w.Read(); !errors.As(err, new(*Unreadable)) {
 		t.Errorf("without a disk: %v", err)
+	}
+	for from, want := range map[uint64]int{0: 3 * chunkSize, 2: 3*chunkSize - 1, chunkSize + 5: 2*chunkSize - 4, 4 * chunkSize: 0} {
+		if got := q.CountFrom(from); got != want {
+			t.Errorf("%d messages from %d on, want %d", got, from, want)
+		}
+	}
+}
+
+// TestWindowIsBounded checks the limits on messages, bytes, and messages in other states.
+func TestWindowIsBounded(t *testing.T) {
+	for _, c := range []struct {
+		count, size int
+		states      State
+		next        uint64
+	}{
+		{2 * windowMessages, 1, IsReady, windowMessages + 1},
+		{10, windowBytes / 4, IsReady, 5},
+		{2 * windowSkipped, 1, IsParked, windowSkipped + 1},
+	} {
+		s, p, q := newPaged()
+		for range c.count {
+			q.Push(s.NewMessage("", nil, nil, make([]byte, c.size)), None)
+		}
+		for _, place := range []string{"memory", "disk"} {
+			if _, next, err := q.Browse(0, c.states, c.count).Read(); err != nil || next == 0 || next > 2*c.next || place == "memory" && next != c.next {
+				t.Errorf("%+v, %s: it continues at %d: %v", c, place, next, err)
+			}
+			p.snapshot(t, s, q)
+			s.Evict()
+		}
 	}
 }
 

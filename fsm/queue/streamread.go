@@ -163,31 +163,3 @@ func (p *StreamQuery) wants(m *command.Message) bool {
 	_, found := slices.BinarySearch(p.Values, value)
 	return found
 }
-
-// browseStream is Browse of a stream: sequences are offsets.
-func (q *Queue) browseStream(from uint64, states State, f func(Browsed) bool) (next uint64, err error) {
-	looks, read := 0, 0
-	for states&IsReady != 0 {
-		part := q.ReadStream(StreamQuery{From: from, Bytes: browseBytes})
-		if part == nil {
-			break
-		}
-		if !part.InMemory() {
-			if read += int(part.run.size); read > browseBytes && looks > 0 {
-				return from, nil
-			}
-		}
-		all, end, err := part.Read()
-		if err != nil {
-			return part.From, &Unreadable{Queue: q.Spec.Name, Err: err}
-		}
-		for _, one := range all {
-			if looks == browseLooks || !f(Browsed{Sequence: one.Offset, State: IsReady, Message: one.Message}) {
-				return one.Offset, nil
-			}
-			looks++
-		}
-		from = end
-	}
-	return 0, nil
-}

@@ -63,6 +63,9 @@ func (w *mover) step(n uint64, msg *command.Message) queue.Step {
 	values, _ := p.read(msg.Properties, nil)
 	// Each header of the filter is searched in all headers of the message.
 	p.work.Charge(meter.Step/2*meter.Cost(values)+meter.Cost(len(msg.Properties)/4), len(w.c.Headers))
+	if w.c.Text != "" {
+		p.work.Charge(1+meter.Cost(len(w.c.Text)/64), len(msg.Body))
+	}
 	if !p.work.Spent() && !w.c.Matches(msg) {
 		p.finish()
 		return queue.Leave

@@ -198,6 +198,8 @@ func (v *VHost) Apply(epoch uint64, cmd command.Command, r *command.Result) erro
 		r.Err = v.move(epoch, c, r)
 	case *command.RetainedDelete:
 		r.Err = v.deleteRetained(c, r)
+	case *command.MessageAction:
+		r.Err = v.actOnMessage(epoch, c, r)
 	case *command.Emit:
 		v.Emit(c)
 	default:

@@ -93,7 +93,7 @@ func state(t *testing.T, dir string) string {
 		must(t, s.replay.Run(s.Last.Index))
 		m := s.replay.Machine()
 		for _, q := range queuesOf(m) {
-			messages, _, _, err := m.Browse(q.VHost, q.Name, &fsm.BrowseQuery{States: fsm.BrowseReady | fsm.BrowseUnacked, Most: 100})
+			messages, _, err := m.Browse(q.VHost, q.Name, 0, fsm.BrowseReady|fsm.BrowseUnacked, 100).Read()
 			must(t, err)
 			text := q.Name + ":"
 			for _, message := range messages {

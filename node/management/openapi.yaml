@@ -765,10 +765,34 @@ paths:
     get:
       tags: [Queues]
       operationId: getQueuesVhostQueueMessages
-      summary: Shows messages of a queue without taking them
-      parameters: [{$ref: '#/components/parameters/state'}, {$ref: '#/components/parameters/query_exchange'}, {$ref: '#/components/parameters/routing_key'}, {$ref: '#/components/parameters/headers'}, {$ref: '#/components/parameters/min_age'}, {$ref: '#/components/parameters/max_age'}, {$ref: '#/components/parameters/count'}, {$ref: '#/components/parameters/truncate'}, {$ref: '#/components/parameters/encoding'}, {$ref: '#/components/parameters/from'}]
+      summary: Shows or searches messages of a queue or stream without taking them
+      parameters: [{$ref: '#/components/parameters/state'}, {$ref: '#/components/parameters/query_exchange'}, {$ref: '#/components/parameters/routing_key'}, {$ref: '#/components/parameters/headers'}, {$ref: '#/components/parameters/message_id'}, {$ref: '#/components/parameters/correlation_id'}, {$ref: '#/components/parameters/text'}, {$ref: '#/components/parameters/min_age'}, {$ref: '#/components/parameters/max_age'}, {$ref: '#/components/parameters/count'}, {$ref: '#/components/parameters/truncate'}, {$ref: '#/components/parameters/encoding'}, {$ref: '#/components/parameters/from'}]
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Browsed'}}}}
+        "400": {$ref: '#/components/responses/BadRequest'}
+        "401": {$ref: '#/components/responses/Unauthorized'}
+        "404": {$ref: '#/components/responses/NotFound'}
+        "503": {$ref: '#/components/responses/Unavailable'}
+  /queues/{vhost}/{queue}/messages/{id}:
+    parameters: [{$ref: '#/components/parameters/vhost'}, {$ref: '#/components/parameters/queue'}, {$ref: '#/components/parameters/message'}]
+    delete:
+      tags: [Queues]
+      operationId: deleteQueuesVhostQueueMessagesId
+      summary: Deletes one message, unless it is unacknowledged
+      responses:
+        "204": {description: Done}
+        "400": {$ref: '#/components/responses/BadRequest'}
+        "401": {$ref: '#/components/responses/Unauthorized'}
+        "404": {$ref: '#/components/responses/NotFound'}
+        "503": {$ref: '#/components/responses/Unavailable'}
+  /queues/{vhost}/{queue}/messages/{id}/retry:
+    parameters: [{$ref: '#/components/parameters/vhost'}, {$ref: '#/components/parameters/queue'}, {$ref: '#/components/parameters/message'}]
+    post:
+      tags: [Queues]
+      operationId: postQueuesVhostQueueMessagesIdRetry
+      summary: Makes a parked or delayed message ready, or returns a dead letter to the queue where it died last
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {type: object, required: [queue], properties: {queue: {type: string, description: 'where the message is now'}}, additionalProperties: false}}}}
         "400": {$ref: '#/components/responses/BadRequest'}
         "401": {$ref: '#/components/responses/Unauthorized'}
         "404": {$ref: '#/components/responses/NotFound'}
@@ -2178,6 +2202,7 @@ components:
     component: {in: path, name: component, required: true, description: 'component of a parameter', schema: {type: string}}
     limit: {in: path, name: limit, required: true, description: 'name of a limit', schema: {type: string}}
     id: {in: path, name: id, required: true, description: 'id of a delayed message', schema: {type: string}}
+    message: {in: path, name: id, required: true, description: 'id of a browsed message', schema: {type: string}}
     flag: {in: path, name: flag, required: true, description: 'name of a feature flag', schema: {type: string}}
     port: {in: path, name: port, required: true, description: 'number of a port', schema: {type: string}}
     protocol: {in: path, name: protocol, required: true, description: 'a protocol, like amqp or http', schema: {type: string}}
@@ -2205,7 +2230,10 @@ components:
     state: {in: query, name: state, description: 'some of ready, unacknowledged, parked, delayed, separated by commas', schema: {type: string}}
     query_exchange: {in: query, name: exchange, description: 'only messages published to this exchange', schema: {type: string}}
     routing_key: {in: query, name: routing_key, description: 'only messages published with this key', schema: {type: string}}
-    headers: {in: query, name: headers, description: 'only messages with these headers, a JSON object', schema: {type: string}}
+    headers: {in: query, name: headers, description: 'only messages with these headers, a JSON object; null matches any value, and a string also the integer or boolean that it spells', schema: {type: string}}
+    message_id: {in: query, name: message_id, description: 'only messages with this property', schema: {type: string}}
+    correlation_id: {in: query, name: correlation_id, description: 'only messages with this property', schema: {type: string}}
+    text: {in: query, name: text, description: 'only messages whose payload contains this text; case-sensitive', schema: {type: string}}
     count: {in: query, name: count, description: 'messages to show, 1 to 500; 50', schema: {type: integer}}
     min_age: {in: query, name: min_age, description: 'only messages whose timestamp, set by the publisher, is at least so many seconds old', schema: {type: number}}
     max_age: {in: query, name: max_age, description: 'only messages whose timestamp, set by the publisher, is at most so many seconds old', schema: {type: number}}
@@ -2956,6 +2984,7 @@ components:
       type: object
       required: [payload_bytes, redelivered, exchange, routing_key, properties, payload, payload_encoding, state, sequence, delivery_count, acquired_count, expires_at]
       properties:
+        id: {type: string, description: 'never identifies another message; a moved message gets a new one'}
         payload_bytes: {type: integer}
         redelivered: {type: boolean}
         exchange: {type: string}
@@ -2970,10 +2999,12 @@ components:
         expires_at: {type: [string, 'null']}
       additionalProperties: false
     Browsed:
-      description: 'next: where to go on, null at the end'
+      description: 'The work of one request is bounded, so messages may be empty although more match. next: where to continue, null at the end'
       type: object
-      required: [messages, next]
+      required: [messages, next, scanned, remaining]
       properties:
+        scanned: {type: integer, description: 'messages in any state that this request has passed'}
+        remaining: {type: integer, description: 'messages in any state from next on'}
         messages: {type: array, items: {$ref: '#/components/schemas/BrowsedMessage'}}
         next: {type: [string, 'null']}
       additionalProperties: false
@@ -2997,6 +3028,9 @@ components:
     MoveFilter:
       type: object
       properties:
+        message_id: {type: string}
+        correlation_id: {type: string}
+        text: {type: string}
         exchange: {type: string}
         routing_key: {type: string}
         headers: {type: object}

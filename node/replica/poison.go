@@ -150,6 +150,8 @@ func describeCommand(kind command.Kind, payload []byte, epoch uint64, m *fsm.Mac
 		return onQueue(c.VHost, c.Queue)
 	case *command.Get:
 		return onQueue(c.VHost, c.Queue)
+	case *command.MessageAction:
+		return onQueue(c.VHost, c.Queue)
 	case *command.Move:
 		return onQueue(c.VHost, c.Queue)
 	case *command.VHostDelete:

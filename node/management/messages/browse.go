@@ -5,7 +5,6 @@ import (
 	"math"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -21,6 +20,8 @@ func browseRoutes(h handlers) []request.Route {
 	return []request.Route{
 		h.Handle(http.MethodGet, "queues/{vhost}/{queue}/messages", (*call).browse),
 		h.Handle(http.MethodPost, "queues/{vhost}/{queue}/move", (*call).move),
+		h.Handle(http.MethodDelete, "queues/{vhost}/{queue}/messages/{id}", (*call).deleteMessage),
+		h.Handle(http.MethodPost, "queues/{vhost}/{queue}/messages/{id}/retry", (*call).retryMessage),
 	}
 }
 
@@ -28,8 +29,10 @@ func browseRoutes(h handlers) []request.Route {
 const (
 	browseShown    = 50
 	browseMost     = 500
-	browseTruncate = 1 << 10         // bytes of a payload, unless asked for more
-	browseTime     = 5 * time.Second // after which an answer has what was found
+	browseTruncate = 1 << 10     // bytes of a payload, unless asked for more
+	browseTime     = time.Second // after which an answer has what was found
+	browseSteps    = 128         // calls of ReadMessages
+	filterHeaders  = 32          // each one is searched in all headers of a message
 )
 
 // browseStates are the states of messages by their names in the API.
@@ -55,61 +58,56 @@ func (c *call) browse() error {
 	if err != nil {
 		return err
 	}
-	aged, err := parseAges(c.R.URL.Query(), time.Now())
-	if err != nil {
-		return err
-	}
 	if err := c.reserveFor(&info, q.Most, show); err != nil {
 		return err
 	}
-	list, next, err := c.browsePage(q, show, aged)
+	from := q.From
+	list, next, err := c.browsePage(q, show)
 	if err != nil {
 		return err
 	}
 	answer := object{"messages": list, "next": nil}
-	if next != 0 {
-		answer["next"] = strconv.FormatUint(next, 10)
-	}
+	var total, remaining int
+	c.View(func(m *fsm.Machine) {
+		if total = m.CountFrom(info.VHost, info.Name, from); next != 0 {
+			answer["next"], remaining = strconv.FormatUint(next, 10), m.CountFrom(info.VHost, info.Name, next)
+		}
+	})
+	answer["scanned"], answer["remaining"] = total-remaining, remaining
 	return c.OK(answer)
 }
 
-// browsePage searches until it has enough messages, has seen all, or takes too long.
-func (c *call) browsePage(q *fsm.BrowseQuery, show *getRequest, aged ages) (list []object, next uint64, err error) {
+// browsePage searches until it has enough messages, has seen all, or reaches a limit of a request.
+func (c *call) browsePage(q *request.MessageQuery, show *getRequest) (list []object, next uint64, err error) {
 	until := time.Now().Add(browseTime)
 	found, most := batch{list: []object{}}, q.Most
-	for {
-		var some []fsm.BrowsedMessage
-		ok := false
-		q.Most = most - len(found.list)
-		c.View(func(m *fsm.Machine) {
-			some, next, ok, err = m.Browse(c.Params["vhost"], c.Params["queue"], q)
-			for i := range some {
-				if b := &some[i]; b.Expires != 0 {
-					b.Expires = m.WallTime(b.Expires)
-				}
-			}
-		})
+	for step := 1; ; step++ {
+		if q.Most = most - len(found.list); q.Match != nil {
+			q.Most = math.MaxInt
+		}
+		some, err := c.ReadMessages(q)
 		if err != nil {
 			return nil, 0, err
 		}
-		if !ok {
-			return nil, 0, request.ErrNotFound
-		}
-		some = slices.DeleteFunc(some, func(b fsm.BrowsedMessage) bool { return !aged.fit(b.Message.Properties) })
-		for i := range some {
-			if found.full() {
-				return found.list, some[i].Sequence, nil
-			}
-			o, err := c.add(&found, some[i].Message, show)
+		for i := range some.List {
+			b := &some.List[i]
+			o, err := c.add(&found, b.Message, show)
 			if err != nil {
 				return nil, 0, err
 			}
-			addBrowsed(o, &some[i])
+			addBrowsed(o, b)
+			o["id"] = fmt.Sprintf("%d-%d", some.QueueID, b.Sequence)
+			if len(found.list) < most && !found.full() {
+				continue
+			}
+			if i+1 < len(some.List) {
+				some.Next = some.List[i+1].Sequence
+			}
+			return found.list, some.Next, nil
 		}
-		if next == 0 || len(found.list) == most || found.full() || time.Now().After(until) || c.R.Context().Err() != nil {
-			return found.list, next, nil
+		if q.From = some.Next; q.From == 0 || step == browseSteps || time.Now().After(until) || c.R.Context().Err() != nil {
+			return found.list, q.From, nil
 		}
-		q.From = next
 	}
 }
 
@@ -135,21 +133,18 @@ func parseAges(v url.Values, now time.Time) (a ages, err error) {
 
 // fit reports whether a message has such an age. Without a timestamp it has none.
 func (a ages) fit(properties []byte) bool {
-	if a.since == nil && a.until == nil {
+	if a == (ages{}) {
 		return true
 	}
-	p, err := wire.ParseProperties(properties)
-	if err != nil || p.Present&wire.FlagTimestamp == 0 {
-		return false
-	}
-	at := float64(p.Timestamp)
-	return (a.since == nil || at >= *a.since) && (a.until == nil || at <= *a.until)
+	stamp, ok := wire.TimestampOf(properties)
+	at := float64(stamp)
+	return ok && (a.since == nil || at >= *a.since) && (a.until == nil || at <= *a.until)
 }
 
 // browseQuery reads which messages to return, and how.
-func (c *call) browseQuery() (*fsm.BrowseQuery, *getRequest, error) {
+func (c *call) browseQuery() (*request.MessageQuery, *getRequest, error) {
 	v := c.R.URL.Query()
-	q := &fsm.BrowseQuery{Most: browseShown}
+	q := &request.MessageQuery{Queue: c.queueName(), Most: browseShown}
 	truncate := request.LooseInt(browseTruncate)
 	show := &getRequest{Encoding: "auto", Truncate: &truncate}
 	for _, name := range strings.FieldsFunc(v.Get("state"), func(r rune) bool { return r == ',' }) {
@@ -185,7 +180,17 @@ func (c *call) browseQuery() (*fsm.BrowseQuery, *getRequest, error) {
 			return nil, nil, request.BadRequest("encoding must be auto or base64, not %q", s)
 		}
 	}
-	body := filterBody{}
+	q.Match, err = parseMatch(v)
+	return q, show, err
+}
+
+func (c *call) queueName() request.Entity {
+	return request.Entity{VHost: c.Params["vhost"], Name: c.Params["queue"]}
+}
+
+// parseMatch reads the conditions of a search. It returns nil if there are none.
+func parseMatch(v url.Values) (func(*command.Message) bool, error) {
+	body := filterBody{MessageID: v.Get("message_id"), CorrelationID: v.Get("correlation_id"), Text: v.Get("text")}
 	for name, to := range map[string]**string{"exchange": &body.Exchange, "routing_key": &body.Key} {
 		if v.Has(name) {
 			text := v.Get(name)
@@ -194,11 +199,18 @@ func (c *call) browseQuery() (*fsm.BrowseQuery, *getRequest, error) {
 	}
 	if s := v.Get("headers"); s != "" {
 		if err := request.DecodeItem([]byte(s), "headers", &body.Headers); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 	}
-	q.Filter, err = body.filter()
-	return q, show, err
+	filter, err := body.filter()
+	if err != nil {
+		return nil, err
+	}
+	aged, err := parseAges(v, time.Now())
+	if err != nil || filter.Empty() && aged == (ages{}) {
+		return nil, err
+	}
+	return func(m *command.Message) bool { return aged.fit(m.Properties) && filter.Matches(m) }, nil
 }
 
 // filterBody is a filter for messages.
@@ -206,6 +218,10 @@ type filterBody struct {
 	Exchange *string        `json:"exchange"`
 	Key      *string        `json:"routing_key"`
 	Headers  map[string]any `json:"headers"`
+
+	MessageID     string `json:"message_id"`
+	CorrelationID string `json:"correlation_id"`
+	Text          string `json:"text"`
 }
 
 func (b *filterBody) filter() (f command.Filter, err error) {
@@ -214,6 +230,13 @@ func (b *filterBody) filter() (f command.Filter, err error) {
 	}
 	if f.ByKey = b.Key != nil; f.ByKey {
 		f.RoutingKey = *b.Key
+	}
+	f.MessageID, f.CorrelationID, f.Text = b.MessageID, b.CorrelationID, b.Text
+	if max(len(f.MessageID), len(f.CorrelationID), len(f.Text)) > request.MaxShortString {
+		return f, request.BadRequest("message_id, correlation_id and text must be at most %d bytes long", request.MaxShortString)
+	}
+	if len(b.Headers) > filterHeaders {
+		return f, request.BadRequest("headers must be at most %d, not %d", filterHeaders, len(b.Headers))
 	}
 	f.Headers, err = request.TableFromJSON(b.Headers)
 	return f, err

@@ -1,5 +1,5 @@
-// Package messages serves what clients of the HTTP API do with messages: publish, get, browse, move
-// and cancel.
+// Package messages serves what clients of the HTTP API do with messages: publish, get, search, move,
+// delete, retry and cancel.
 package messages
 
 import (

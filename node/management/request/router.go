@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"runtime"
 	"time"
 
 	"warren/fsm"
@@ -45,12 +46,14 @@ type Router struct {
 
 	users, anonymous limits
 	longViews        *limiter // see LongView
+	searches         *limiter // see ReadMessages
 }
 
 // NewRouter returns a router without routes.
 func NewRouter(node Node, access Access, log *slog.Logger) *Router {
+	cores := max(1, runtime.GOMAXPROCS(0)/2)
 	return &Router{node: node, access: access, log: log, users: userLimits(), anonymous: anonymousLimits(),
-		longViews: newLimiter("concurrent searches for routes", 1, 1)}
+		longViews: newLimiter("concurrent searches for routes", 1, 1), searches: newLimiter("concurrent searches for messages", cores, cores)}
 }
 
 // A Call is one request.

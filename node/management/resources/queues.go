@@ -127,11 +127,12 @@ func (c *call) headTimestamp(q *fsm.QueueInfo) any {
 		return nil
 	}
 	var some []fsm.BrowsedMessage
-	c.View(func(m *fsm.Machine) {
-		some, _, _, _ = m.Browse(q.VHost, q.Name, &fsm.BrowseQuery{States: fsm.BrowseReady, Most: 1}) // what cannot be read has no timestamp
-	})
-	if len(some) == 0 {
-		return nil
+	query := request.MessageQuery{Queue: request.Entity{VHost: q.VHost, Name: q.Name}, States: fsm.BrowseReady, Most: 1}
+	for len(some) == 0 {
+		found, _ := c.ReadMessages(&query) // what cannot be read has no timestamp
+		if some, query.From = found.List, found.Next; len(some) == 0 && found.Next == 0 {
+			return nil
+		}
 	}
 	p, err := wire.ParseProperties(some[0].Message.Properties)
 	if err != nil || p.Present&wire.FlagTimestamp == 0 {

@@ -1,0 +1,50 @@
+package request
+
+import (
+	"slices"
+
+	"warren/fsm"
+	"warren/fsm/command"
+)
+
+// A MessageQuery selects messages of a queue or stream.
+type MessageQuery struct {
+	Queue  Entity
+	From   uint64 // sequence or offset
+	States fsm.MessageState
+	Most   int                         // messages to examine
+	Match  func(*command.Message) bool // nil: all
+}
+
+// Messages are the result of one ReadMessages.
+type Messages struct {
+	QueueID uint64
+	List    []fsm.BrowsedMessage
+	Next    uint64 // where to continue; 0 at the end
+}
+
+// ReadMessages examines about a megabyte of messages at most. It reads the disk and matches outside
+// the machine's lock. Searches take turns, and together use at most half of the cores.
+func (c *Call) ReadMessages(q *MessageQuery) (found Messages, err error) {
+	if q.Match != nil {
+		if err := c.router.searches.acquire(c.R.Context(), c.held.client, 1, false); err != nil {
+			return found, err
+		}
+		defer c.router.searches.release(c.held.client, 1)
+	}
+	for range 3 { // a snapshot may remove a record before it is read
+		var w *fsm.BrowseWindow
+		c.View(func(m *fsm.Machine) { w = m.Browse(q.Queue.VHost, q.Queue.Name, q.From, q.States, q.Most) })
+		if w == nil {
+			return found, ErrNotFound
+		}
+		found.QueueID = w.QueueID
+		if found.List, found.Next, err = w.Read(); err == nil {
+			break
+		}
+	}
+	if q.Match != nil {
+		found.List = slices.DeleteFunc(found.List, func(b fsm.BrowsedMessage) bool { return !q.Match(b.Message) })
+	}
+	return found, err
+}
