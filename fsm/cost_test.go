@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"testing"
 
-	"warren/fsm"
 	"warren/fsm/command"
 	"warren/fsm/meter"
 	"warren/protocol/wire"
