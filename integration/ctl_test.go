@@ -110,6 +110,8 @@ func TestVerbs(t *testing.T) {
 	has(run("list_exchanges -p VHOST"), "x\ttopic")
 	has(run("list_bindings -p VHOST"), "x\texchange\tq\tqueue\tk.#")
 	has(run("list_consumers -p VHOST"), "tag")
+	run("list_streams -p VHOST") // TestStreamLag checks the values
+	run("list_stream_consumers -p VHOST")
 	has(run("list_connections -p VHOST user state"), "guest\trunning")
 	has(run("list_channels -p VHOST user prefetch_count"), "guest\t2")
 	run("list_unresponsive_queues -p VHOST")

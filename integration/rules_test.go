@@ -54,7 +54,7 @@ var allowedImports = map[string][]string{
 	"node/guard":          {"fsm", "fsm/access", "fsm/policy"},
 	"node/session":        {"node/status", "fsm/access", "fsm/command", "fsm/limit", "fsm/quota", "protocol/wire"},
 	"node/direct":         {"node/session", "cluster/members", "fsm"},
-	"node/streams":        {"fsm", "protocol/wire"},
+	"node/streams":        {"fsm", "node/status", "protocol/wire"},
 	"node/amqp":           {"node/session", "node/status", "node/streams", "fsm/command", "fsm/limit", "protocol", "protocol/wire"},
 	"node/mqtt": {"node/session", "node/status", "fsm", "fsm/command", "fsm/limit", "fsm/topology", "protocol/mqtt", "protocol/buffer",
 		"protocol/wire"},

@@ -73,6 +73,14 @@ func uiFixtures(t *testing.T, c *cluster) <-chan *amqp.Error {
 	n.operate(t, "PUT", "/api/vhost-limits/%2F/max-queues", fields{"value": 5000})
 	ch := named(t, c.node(1), "publishes")
 	must(t, ch.Publish("", "many-002", false, false, amqp.Publishing{Body: []byte("x")}))
+	_, err := ch.QueueDeclare("log", true, false, false, false, amqp.Table{"x-queue-type": "stream", "x-max-age": "7D"})
+	must(t, err)
+	for i := range 60 {
+		must(t, ch.Publish("", "log", false, false, amqp.Publishing{Body: fmt.Append(nil, "event ", i)}))
+	}
+	must(t, ch.Qos(7, 0, false))
+	_, err = ch.Consume("log", "projector", false, false, false, false, amqp.Table{"x-stream-offset": "first"})
+	must(t, err)
 	ch = named(t, c.node(1), "consumes") // its connection is closed on a page
 	closed := ch.NotifyClose(make(chan *amqp.Error, 1))
 	if _, err := ch.Consume("many-001", "watched", false, false, false, false, nil); err != nil {

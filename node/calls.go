@@ -26,24 +26,25 @@ const callDirect = "direct"
 
 // The other calls between nodes.
 const (
-	callAlarms          calls.Method[alarmReport, alarm.Report]            = "alarms" // answer: the other node's
-	callAnnounce        calls.Method[events.Event, calls.None]             = "announce"
-	callAttempts        calls.Method[attemptsQuery, []status.Attempts]     = "auth-attempts"
-	callCloseConnection calls.Method[closeRequest, int]                    = "close-connection" // answer: how many
-	callDrain           calls.Method[drainRequest, int]                    = "drain"            // answer: closed connections
-	callEvents          calls.Method[calls.None, []events.Event]           = "events"
-	callHashes          calls.Method[divergence.Report, divergence.Report] = "hashes" // answer: the other node's
-	callHistory         calls.Method[statistics.Query, statistics.Answer]  = "history"
-	callLogEnd          calls.Method[[]string, uint64]                     = "log-end" // see reads.answer
-	callLogLevel        calls.Method[string, calls.None]                   = "log-level"
-	callReload          calls.Method[calls.None, reloadAnswer]             = "reload"
-	callRestartShovel   calls.Method[leader.ShovelKey, bool]               = "restart-shovel" // answer: it runs here
-	callRevive          calls.Method[calls.None, calls.None]               = "revive"
-	callRuns            calls.Method[calls.None, msgstore.Runs]            = "stream-runs" // see shorten
-	callShovels         calls.Method[calls.None, []status.Shovel]          = "shovels"
-	callStats           calls.Method[calls.None, status.Node]              = "stats"
-	callSessions        calls.Method[sessionQuery, []status.Connection]    = "sessions"
-	callRefs            calls.Method[sessionQuery, []status.ConnectionRef] = "session-refs"
+	callAlarms          calls.Method[alarmReport, alarm.Report]              = "alarms" // answer: the other node's
+	callAnnounce        calls.Method[events.Event, calls.None]               = "announce"
+	callAttempts        calls.Method[attemptsQuery, []status.Attempts]       = "auth-attempts"
+	callCloseConnection calls.Method[closeRequest, int]                      = "close-connection" // answer: how many
+	callDrain           calls.Method[drainRequest, int]                      = "drain"            // answer: closed connections
+	callEvents          calls.Method[calls.None, []events.Event]             = "events"
+	callHashes          calls.Method[divergence.Report, divergence.Report]   = "hashes" // answer: the other node's
+	callHistory         calls.Method[statistics.Query, statistics.Answer]    = "history"
+	callLogEnd          calls.Method[[]string, uint64]                       = "log-end" // see reads.answer
+	callLogLevel        calls.Method[string, calls.None]                     = "log-level"
+	callPositions       calls.Method[status.PositionQuery, status.Positions] = "stream-positions"
+	callReload          calls.Method[calls.None, reloadAnswer]               = "reload"
+	callRestartShovel   calls.Method[leader.ShovelKey, bool]                 = "restart-shovel" // answer: it runs here
+	callRevive          calls.Method[calls.None, calls.None]                 = "revive"
+	callRuns            calls.Method[calls.None, msgstore.Runs]              = "stream-runs" // see shorten
+	callShovels         calls.Method[calls.None, []status.Shovel]            = "shovels"
+	callStats           calls.Method[calls.None, status.Node]                = "stats"
+	callSessions        calls.Method[sessionQuery, []status.Connection]      = "sessions"
+	callRefs            calls.Method[sessionQuery, []status.ConnectionRef]   = "session-refs"
 )
 
 // handlers answer the calls of other nodes. While the node opens, calls wait.
@@ -67,6 +68,9 @@ func (n *Node) handlers() calls.Handlers {
 	})
 	callLogEnd.Handle(all, n.reads.answer)
 	callLogLevel.Handle(all, n.setLogLevel)
+	callPositions.Handle(all, func(_ context.Context, q status.PositionQuery) (status.Positions, error) {
+		return n.streams.Positions(q), nil
+	})
 	callReload.Handle(all, n.answerReload)
 	callRestartShovel.Handle(all, func(_ context.Context, k leader.ShovelKey) (bool, error) { return n.shovels.Restart(k), nil })
 	callRevive.Handle(all, n.revive)
@@ -215,6 +219,16 @@ func (b broker) History(ctx context.Context, q statistics.Query) map[string]stat
 	defer cancel()
 	return callHistory.AskEach(ctx, b.cluster, b.log, func(id string) (statistics.Query, bool) { return q, b.responsive(id) })
 }
+
+// StreamPositions returns how far consumers have read their streams, by node id.
+func (b broker) StreamPositions(ctx context.Context, q status.PositionQuery) map[string]status.Positions {
+	ctx, cancel := context.WithTimeout(ctx, statsTimeout)
+	defer cancel()
+	return callPositions.AskEach(ctx, b.cluster, b.log, func(id string) (status.PositionQuery, bool) { return q, b.responsive(id) })
+}
+
+// SlowestReaders implements metrics.Node.
+func (b broker) SlowestReaders() []status.SlowestReader { return b.streams.Slowest() }
 
 // NodeStats returns the present numbers of each node, by node id.
 func (b broker) NodeStats(ctx context.Context) map[string]status.Node {

@@ -28,7 +28,7 @@ var advice = []alternative{
 	{"eval_file,exec,remote_shell", "there is no Erlang in this broker. Inspect a node with 'warrenctl observer' or /api/debug/pprof."},
 	{"erlang_version,erlang_cookie_hash,erlang_cookie_sources,command_line_arguments,os_env,schema_info,code_path", "there is no Erlang in this broker. " +
 		"'warrenctl environment' shows the settings of a node, 'warrenctl server_version' its version."},
-	{"stream_status", "every stream is on every node: 'warrenctl cluster_status' shows the nodes, 'warrenctl list_queues' the streams."},
+	{"stream_status", "every stream is on every node: 'warrenctl cluster_status' shows the nodes, 'warrenctl list_streams' the streams."},
 	{"sync_queue,cancel_sync_queue", "there are no mirrored queues: every queue is replicated by the log, and in step at any time."},
 	{"maybe_stuck,runtime_thread_stats,force_gc", "Go's profiles tell what a node does: see \"Profiles\" in docs/monitoring.md."},
 	{"list_ciphers,cipher_suites,tls_versions", "Go's TLS 1.2 and 1.3 with its own choice of cipher suites; --tls-min-version is the one setting."},

@@ -46,7 +46,7 @@ type list struct {
 
 func lists() []list {
 	return []list{
-		listDelayed,
+		listDelayed, listStreams, listStreamConsumers,
 		listExchanges, listBindings, listConsumers, listConnections, listMQTTConnections, listChannels, listVHosts,
 		listPolicies, listOperatorPolicies, listParameters, listGlobalParameters, shovelStatus,
 		listUsers, listPermissions, listTopicPermissions, listFeatureFlags, listClusterEvents,
@@ -94,7 +94,11 @@ func (o *options) list(ctx context.Context, l *list, from string, columns []colu
 	}
 	w := o.rows(columnNames(columns))
 	var held [][]any // of a reversed list
-	err := o.each(ctx, from+"?columns="+url.QueryEscape(fields(asked)), func(item map[string]any) error {
+	separator := "?"
+	if strings.Contains(from, "?") {
+		separator = "&"
+	}
+	err := o.each(ctx, from+separator+"columns="+url.QueryEscape(fields(asked)), func(item map[string]any) error {
 		if l.ofVHost && item["vhost"] != o.vhost || only != nil && only.value(item) == nil {
 			return nil
 		}

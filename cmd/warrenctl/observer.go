@@ -100,7 +100,7 @@ func (o *options) observe(ctx context.Context, lines int) error {
 	err := errors.Join(
 		o.get(ctx, path("overview"), &v.overview),
 		o.get(ctx, path("nodes"), &v.nodes),
-		o.get(ctx, path("queues")+fmt.Sprintf("?page=1&page_size=%d&sort=messages&sort_reverse=true&columns=%s", lines, observerQueues), &v.queues),
+		o.get(ctx, path("queues")+fmt.Sprintf("?kind=queue&page=1&page_size=%d&sort=messages&sort_reverse=true&columns=%s", lines, observerQueues), &v.queues),
 	)
 	if err != nil {
 		return err

@@ -115,6 +115,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} messages exceeded their delivery limit or a limit on routing, and are parked"
+      # A replay lags too, but its lag shrinks.
+      - alert: WarrenStreamConsumerFallsBehind
+        expr: warren_stream_consumer_max_lag_seconds > 300 and deriv(warren_stream_consumer_max_lag_seconds[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A stream consumer on {{ $labels.instance }} is more than 5 minutes behind and not catching up: see warrenctl list_stream_consumers"
       - alert: WarrenUnroutableMessages
         expr: sum(rate(rabbitmq_global_messages_unroutable_dropped_total[5m])) > 0
         for: 10m

@@ -30,3 +30,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations: {summary: Prometheus reaches no Warren node}
+  - name: one stream consumer has stalled; another replays old messages and catches up
+    interval: 1m
+    input_series:
+      - {series: 'warren_stream_consumer_max_lag_seconds{instance="stalled"}', values: 0+60x20}
+      - {series: 'warren_stream_consumer_max_lag_seconds{instance="replay"}', values: 86400-600x20}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: WarrenStreamConsumerFallsBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: stalled}
+            exp_annotations:
+              summary: "A stream consumer on stalled is more than 5 minutes behind and not catching up: see warrenctl list_stream_consumers"

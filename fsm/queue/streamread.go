@@ -32,11 +32,20 @@ type StreamInfo struct {
 	Last  uint64 // offset of the first message that came with the newest log entry; Next if there is none
 	Next  uint64 // offset of the next message
 
-	Newest int64 // StreamMessage.At of the newest message; 0 if there is none
+	Oldest, Newest   int64 // StreamMessage.At of these messages; 0 if there is none
+	MaxAge, MaxBytes int64 // retention: see Settings
 }
 
 // IsStream reports whether the queue is a stream.
 func (q *Queue) IsStream() bool { return q.stream != nil }
+
+// StreamBytes returns the size of a stream as retention counts it; 0 for other queues.
+func (q *Queue) StreamBytes() uint64 {
+	if q.stream == nil {
+		return 0
+	}
+	return q.stream.size
+}
 
 // Stream describes a queue of type stream; false for others.
 func (q *Queue) Stream() (StreamInfo, bool) {
@@ -45,8 +54,9 @@ func (q *Queue) Stream() (StreamInfo, bool) {
 		return StreamInfo{}, false
 	}
 	info := StreamInfo{ID: q.ID, First: s.first(), Last: max(s.last, s.first()), Next: s.next()}
+	info.MaxAge, info.MaxBytes = q.settings.MaxAge, q.settings.MaxBytes
 	if n := len(s.runs); n > 0 {
-		info.Newest = s.runs[n-1].end
+		info.Oldest, info.Newest = s.runs[0].start, s.runs[n-1].end
 	}
 	return info, true
 }
@@ -97,6 +107,9 @@ func (q *Queue) ReadStream(want StreamQuery) *StreamPart {
 
 // InMemory reports whether Read needs no disk.
 func (p *StreamPart) InMemory() bool { return int(p.From-p.run.first) >= p.run.away() }
+
+// RunStart returns the time of the run's first message. No message of the part is older.
+func (p *StreamPart) RunStart() int64 { return p.run.start }
 
 // ownBytes is how much memory Read takes at once for messages from disk.
 const ownBytes = 32 << 10

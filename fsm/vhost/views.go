@@ -16,9 +16,10 @@ type QueueInfo struct {
 	PolicyInfo
 
 	QueueStats
-	DeliveryLimit   int64  // failed deliveries that a message may have; negative: no limit
-	SingleActiveTag string // of the active consumer, if one at a time is active
-	ExclusiveTag    string // of the exclusive consumer
+	Stream          queue.StreamInfo // if IsStream
+	DeliveryLimit   int64            // failed deliveries that a message may have; negative: no limit
+	SingleActiveTag string           // of the active consumer, if one at a time is active
+	ExclusiveTag    string           // of the exclusive consumer
 }
 
 // QueueStats has the numbers of a queue.
@@ -27,6 +28,9 @@ type QueueStats struct {
 	ReadyBytes, UnackedBytes, ParkedBytes, DelayedBytes uint64 // sizes of their bodies
 	Consumers                                           int
 	queue.Counters                                      // since the declaration
+
+	IsStream    bool   // Ready counts the messages that it retains
+	StreamBytes uint64 // size of a stream, as retention counts it
 }
 
 // ConsumerInfo describes a consumer.
@@ -54,6 +58,8 @@ type Totals struct {
 	Ready, Unacked, Parked, Retrying      int // messages in queues; Retrying is part of QueueInfo's Delayed
 	ReadyBytes, UnackedBytes, ParkedBytes uint64
 	Delayed                               int // messages that are not routed yet
+	Streams, StreamMessages               int // Streams is part of Queues; their messages are not Ready
+	StreamBytes                           uint64
 	queue.Counters
 }
 
@@ -183,6 +189,14 @@ func (s *QueueStats) Bytes() uint64 {
 	return s.ReadyBytes + s.UnackedBytes + s.ParkedBytes + s.DelayedBytes
 }
 
+// Backlog returns the numbers without the messages of a stream, which wait for no consumer.
+func (s QueueStats) Backlog() QueueStats {
+	if s.IsStream {
+		s.Ready, s.ReadyBytes = 0, 0
+	}
+	return s
+}
+
 func statsOf(q *queue.Queue) QueueStats {
 	return QueueStats{
 		Ready: q.Ready(), ReadyBytes: q.ReadyBytes(),
@@ -190,6 +204,7 @@ func statsOf(q *queue.Queue) QueueStats {
 		Parked: q.Parked(), ParkedBytes: q.ParkedBytes(),
 		Delayed: q.Delayed(), DelayedBytes: q.DelayedBytes(),
 		Consumers: q.Connected(), Counters: q.Counters,
+		IsStream: q.IsStream(), StreamBytes: q.StreamBytes(),
 	}
 }
 
@@ -201,6 +216,7 @@ func (v *VHost) describeQueue(q *queue.Queue) QueueInfo {
 		Owner: q.Owner, Args: s.Args, PolicyInfo: describePolicies(q.Applied),
 		QueueStats: statsOf(q), DeliveryLimit: q.Settings().DeliveryLimit,
 	}
+	info.Stream, _ = q.Stream()
 	if active, _ := q.SingleActive(); active != nil {
 		info.SingleActiveTag = active.Spec.Tag
 	}
@@ -251,6 +267,9 @@ func (t *Totals) Add(o Totals) {
 	t.UnackedBytes += o.UnackedBytes
 	t.ParkedBytes += o.ParkedBytes
 	t.Delayed += o.Delayed
+	t.Streams += o.Streams
+	t.StreamMessages += o.StreamMessages
+	t.StreamBytes += o.StreamBytes
 	t.Counters.Add(&o.Counters)
 }
 
@@ -258,8 +277,14 @@ func (t *Totals) Add(o Totals) {
 func (t *Totals) AddQueue(s *QueueStats) {
 	t.Queues++
 	t.Consumers += s.Consumers
-	t.Ready += s.Ready
-	t.ReadyBytes += s.ReadyBytes
+	if s.IsStream {
+		t.Streams++
+		t.StreamMessages += s.Ready
+		t.StreamBytes += s.StreamBytes
+	}
+	backlog := s.Backlog()
+	t.Ready += backlog.Ready
+	t.ReadyBytes += backlog.ReadyBytes
 	t.Unacked += s.Unacked
 	t.UnackedBytes += s.UnackedBytes
 	t.Parked += s.Parked

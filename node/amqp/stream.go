@@ -6,6 +6,7 @@ import (
 
 	"warren/fsm/command"
 	"warren/node/session"
+	"warren/node/status"
 	"warren/node/streams"
 	"warren/protocol"
 	"warren/protocol/wire"
@@ -47,7 +48,7 @@ func (ch *channel) openStream(k *consumer, m *protocol.BasicConsume) *protocol.E
 	if reason != "" {
 		return preconditionFailed(m.ID(), "invalid arg '%s' for %s: %s", streams.OffsetArgument, name, reason)
 	}
-	reader, ok := ch.c.cfg.Streams.Open(ch.c.vhost, k.queue, start, ch.c.s.Wake)
+	reader, ok := ch.c.cfg.Streams.Open(ch.c.vhost, k.queue, status.ReaderID(ch.c.s.ID, ch.Number, k.tag), start, ch.c.s.Wake)
 	if !ok {
 		return nil // it has just been deleted: basic.cancel follows
 	}

@@ -50,7 +50,7 @@ type Contents struct {
 
 func contentsOf(m *fsm.Machine) Contents {
 	t := m.Totals()
-	return Contents{VHosts: t.VHosts, Queues: t.Queues, Messages: t.Ready + t.Unacked + t.Parked + t.Retrying + t.Delayed}
+	return Contents{VHosts: t.VHosts, Queues: t.Queues, Messages: t.Ready + t.Unacked + t.Parked + t.Retrying + t.Delayed + t.StreamMessages}
 }
 
 // A Poison is a log entry that a process has died of, or that the state machine cannot apply.

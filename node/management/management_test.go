@@ -36,6 +36,7 @@ type broker struct {
 	mu            sync.Mutex
 	machine       *fsm.Machine
 	index         uint64
+	now           int64 // of the next entry, if it is later than 1000
 	epoch         uint64
 	lastBatch     uint64
 	connections   []status.Connection
@@ -54,8 +55,10 @@ type broker struct {
 	behind        bool
 	stale         error
 	guard         *guard.Guard
-	leader        string // the last node that leadership was transferred to
-	hashing       error  // what State fails with
+	leader        string                      // the last node that leadership was transferred to
+	positions     map[string]status.Positions // by node id
+	slowest       []status.SlowestReader
+	hashing       error // what State fails with
 
 	longest time.Duration // that a View took
 
@@ -92,7 +95,7 @@ func newBroker(t testing.TB) *broker {
 func (b *broker) apply(batch []byte, cmd command.Command) command.Result {
 	b.index++
 	batch = command.AppendToBatch(batch, cmd)
-	command.Stamp(batch, 1000, b.epoch)
+	command.Stamp(batch, max(b.now, 1000), b.epoch)
 	var out fsm.Output
 	if err := b.machine.Apply(fsm.Meta{Index: b.index, Term: 1}, batch, &out); err != nil {
 		b.t.Errorf("apply %T: %v", cmd, err)
@@ -193,6 +196,12 @@ func (b *broker) History(_ context.Context, q statistics.Query) map[string]stati
 func (b *broker) LocalConnections(yield func(status.Connection) bool) {
 	slices.Values(b.connections)(yield)
 }
+
+func (b *broker) StreamPositions(context.Context, status.PositionQuery) map[string]status.Positions {
+	return b.positions
+}
+
+func (b *broker) SlowestReaders() []status.SlowestReader { return b.slowest }
 
 func (b *broker) LocalAttempts(bySource bool) []status.Attempts {
 	all, _ := b.Attempts(context.Background(), "id1", bySource)

@@ -667,7 +667,7 @@ paths:
       tags: [Queues]
       operationId: getQueues
       summary: Queues
-      parameters: [{$ref: '#/components/parameters/columns'}, {$ref: '#/components/parameters/page'}, {$ref: '#/components/parameters/page_size'}, {$ref: '#/components/parameters/pagination'}, {$ref: '#/components/parameters/query_name'}, {$ref: '#/components/parameters/use_regex'}, {$ref: '#/components/parameters/sort'}, {$ref: '#/components/parameters/sort_reverse'}, {$ref: '#/components/parameters/disable_stats'}, {$ref: '#/components/parameters/enable_queue_totals'}, {$ref: '#/components/parameters/msg_rates_age'}, {$ref: '#/components/parameters/msg_rates_incr'}, {$ref: '#/components/parameters/lengths_age'}, {$ref: '#/components/parameters/lengths_incr'}]
+      parameters: [{$ref: '#/components/parameters/queue_kind'}, {$ref: '#/components/parameters/columns'}, {$ref: '#/components/parameters/page'}, {$ref: '#/components/parameters/page_size'}, {$ref: '#/components/parameters/pagination'}, {$ref: '#/components/parameters/query_name'}, {$ref: '#/components/parameters/use_regex'}, {$ref: '#/components/parameters/sort'}, {$ref: '#/components/parameters/sort_reverse'}, {$ref: '#/components/parameters/disable_stats'}, {$ref: '#/components/parameters/enable_queue_totals'}, {$ref: '#/components/parameters/msg_rates_age'}, {$ref: '#/components/parameters/msg_rates_incr'}, {$ref: '#/components/parameters/lengths_age'}, {$ref: '#/components/parameters/lengths_incr'}]
       responses:
         "200": {description: OK, content: {application/json: {schema: {oneOf: [{type: array, items: {$ref: '#/components/schemas/Queue'}}, {allOf: [{$ref: '#/components/schemas/Page'}, {properties: {items: {type: array, items: {$ref: '#/components/schemas/Queue'}}}}]}]}}}}
         "400": {$ref: '#/components/responses/BadRequest'}
@@ -678,7 +678,7 @@ paths:
       tags: [Queues]
       operationId: getQueuesDetailed
       summary: Queues
-      parameters: [{$ref: '#/components/parameters/columns'}, {$ref: '#/components/parameters/page'}, {$ref: '#/components/parameters/page_size'}, {$ref: '#/components/parameters/pagination'}, {$ref: '#/components/parameters/query_name'}, {$ref: '#/components/parameters/use_regex'}, {$ref: '#/components/parameters/sort'}, {$ref: '#/components/parameters/sort_reverse'}, {$ref: '#/components/parameters/disable_stats'}, {$ref: '#/components/parameters/enable_queue_totals'}, {$ref: '#/components/parameters/msg_rates_age'}, {$ref: '#/components/parameters/msg_rates_incr'}, {$ref: '#/components/parameters/lengths_age'}, {$ref: '#/components/parameters/lengths_incr'}]
+      parameters: [{$ref: '#/components/parameters/queue_kind'}, {$ref: '#/components/parameters/columns'}, {$ref: '#/components/parameters/page'}, {$ref: '#/components/parameters/page_size'}, {$ref: '#/components/parameters/pagination'}, {$ref: '#/components/parameters/query_name'}, {$ref: '#/components/parameters/use_regex'}, {$ref: '#/components/parameters/sort'}, {$ref: '#/components/parameters/sort_reverse'}, {$ref: '#/components/parameters/disable_stats'}, {$ref: '#/components/parameters/enable_queue_totals'}, {$ref: '#/components/parameters/msg_rates_age'}, {$ref: '#/components/parameters/msg_rates_incr'}, {$ref: '#/components/parameters/lengths_age'}, {$ref: '#/components/parameters/lengths_incr'}]
       responses:
         "200": {description: OK, content: {application/json: {schema: {oneOf: [{type: array, items: {$ref: '#/components/schemas/Queue'}}, {allOf: [{$ref: '#/components/schemas/Page'}, {properties: {items: {type: array, items: {$ref: '#/components/schemas/Queue'}}}}]}]}}}}
         "400": {$ref: '#/components/responses/BadRequest'}
@@ -690,7 +690,7 @@ paths:
       tags: [Queues]
       operationId: getQueuesVhost
       summary: Queues of a virtual host
-      parameters: [{$ref: '#/components/parameters/columns'}, {$ref: '#/components/parameters/page'}, {$ref: '#/components/parameters/page_size'}, {$ref: '#/components/parameters/pagination'}, {$ref: '#/components/parameters/query_name'}, {$ref: '#/components/parameters/use_regex'}, {$ref: '#/components/parameters/sort'}, {$ref: '#/components/parameters/sort_reverse'}, {$ref: '#/components/parameters/disable_stats'}, {$ref: '#/components/parameters/enable_queue_totals'}, {$ref: '#/components/parameters/msg_rates_age'}, {$ref: '#/components/parameters/msg_rates_incr'}, {$ref: '#/components/parameters/lengths_age'}, {$ref: '#/components/parameters/lengths_incr'}]
+      parameters: [{$ref: '#/components/parameters/queue_kind'}, {$ref: '#/components/parameters/columns'}, {$ref: '#/components/parameters/page'}, {$ref: '#/components/parameters/page_size'}, {$ref: '#/components/parameters/pagination'}, {$ref: '#/components/parameters/query_name'}, {$ref: '#/components/parameters/use_regex'}, {$ref: '#/components/parameters/sort'}, {$ref: '#/components/parameters/sort_reverse'}, {$ref: '#/components/parameters/disable_stats'}, {$ref: '#/components/parameters/enable_queue_totals'}, {$ref: '#/components/parameters/msg_rates_age'}, {$ref: '#/components/parameters/msg_rates_incr'}, {$ref: '#/components/parameters/lengths_age'}, {$ref: '#/components/parameters/lengths_incr'}]
       responses:
         "200": {description: OK, content: {application/json: {schema: {oneOf: [{type: array, items: {$ref: '#/components/schemas/Queue'}}, {allOf: [{$ref: '#/components/schemas/Page'}, {properties: {items: {type: array, items: {$ref: '#/components/schemas/Queue'}}}}]}]}}}}
         "400": {$ref: '#/components/responses/BadRequest'}
@@ -2235,6 +2235,7 @@ components:
     correlation_id: {in: query, name: correlation_id, description: 'only messages with this property', schema: {type: string}}
     text: {in: query, name: text, description: 'only messages whose payload contains this text; case-sensitive', schema: {type: string}}
     count: {in: query, name: count, description: 'messages to show, 1 to 500; 50', schema: {type: integer}}
+    queue_kind: {name: kind, in: query, description: 'only streams, or only the other queues', schema: {enum: [queue, stream]}}
     min_age: {in: query, name: min_age, description: 'only messages whose timestamp, set by the publisher, is at least so many seconds old', schema: {type: number}}
     max_age: {in: query, name: max_age, description: 'only messages whose timestamp, set by the publisher, is at most so many seconds old', schema: {type: number}}
     truncate: {in: query, name: truncate, description: 'bytes of a payload to show; 1024', schema: {type: integer}}
@@ -2410,6 +2411,8 @@ components:
         messages_unacknowledged_details: {$ref: '#/components/schemas/Details'}
         messages_parked: {type: integer}
         messages_delayed: {type: integer}
+        messages_in_streams: {type: integer, description: not part of messages}
+        stream_size_bytes: {type: integer}
       additionalProperties: false
     ObjectTotals:
       type: object
@@ -2420,6 +2423,7 @@ components:
         exchanges: {type: integer}
         queues: {type: integer}
         consumers: {type: integer}
+        streams: {type: integer, description: part of queues}
       additionalProperties: false
     ExchangeType:
       type: object
@@ -2805,6 +2809,9 @@ components:
         consumer_timeout: {type: integer, description: 'milliseconds for which it may keep a delivery; 0: for ever'}
         messages_delivered: {type: integer, description: since it was started}
         messages_unacknowledged: {type: integer}
+        next_offset: {type: integer, description: 'of a stream: the next message to deliver. Missing, like the lag, if the node of the consumer does not answer'}
+        offset_lag: {type: integer, description: 'of a stream: messages from next_offset to the end'}
+        lag_seconds: {type: number, description: 'of a stream: age of the message at next_offset; 0 at the end'}
       additionalProperties: false
     Exchange:
       type: object
@@ -2892,6 +2899,24 @@ components:
         delivery_limit: {oneOf: [{type: integer}, {const: unlimited}]}
         cache_info: {type: object}
         samples_since: {type: integer, description: 'with samples: milliseconds since 1970 from when on they are kept'}
+        stream: {$ref: '#/components/schemas/Stream'}
+      additionalProperties: false
+    Stream:
+      description: What only streams have. Offsets and times of messages are null while the stream is empty
+      type: object
+      properties:
+        first_offset: {type: [integer, 'null']}
+        last_offset: {type: [integer, 'null']}
+        next_offset: {type: integer, description: of the next message to be published}
+        first_timestamp: {type: [integer, 'null'], description: 'when the oldest message was appended, in milliseconds since 1970'}
+        last_timestamp: {type: [integer, 'null'], description: when the newest message was appended}
+        size_bytes: {type: integer, description: 'of whole messages, as max_bytes counts them'}
+        max_bytes: {type: [integer, 'null'], description: 'retention; null: no limit'}
+        max_bytes_source: {enum: [argument, policy, operator_policy, null]}
+        max_age_seconds: {type: [integer, 'null'], description: 'retention; null: no limit'}
+        max_age_source: {enum: [argument, policy, operator_policy, null]}
+        max_offset_lag: {type: [integer, 'null'], description: 'of the slowest consumer on the nodes that answer; null: there is none'}
+        max_lag_seconds: {type: [number, 'null']}
       additionalProperties: false
     Binding:
       type: object
@@ -3095,6 +3120,7 @@ components:
             messages_rejected: {type: integer}
             deduplication_evictions: {type: integer}
           additionalProperties: false
+        messages_in_streams: {type: integer, description: not part of messages}
         messages_parked: {type: integer}
         messages_delayed: {type: integer}
         message_stats: {$ref: '#/components/schemas/MessageStats'}

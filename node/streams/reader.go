@@ -15,6 +15,10 @@ type Reader struct {
 	wake    func()
 	next    fsm.StreamQuery
 
+	id       string        // see status.ReaderID
+	stream   uint64        // id
+	position atomic.Uint64 // see updatePosition
+
 	more    atomic.Bool // the stream may have messages from next on
 	held    []fsm.StreamMessage
 	bytes   atomic.Int64 // of the last part read, until all of it is returned
@@ -43,14 +47,16 @@ const (
 )
 
 // Open returns a reader that begins at the start. It calls wake, from any goroutine, when Next may
-// return a message again. wake must not block. ok is false if there is no such stream.
-func (s *Streams) Open(vhost, name string, from Start, wake func()) (r *Reader, ok bool) {
-	r = &Reader{streams: s, queue: queue{vhost, name}, wake: wake, read: make(chan part, 1)}
+// return a message again. wake must not block. id is a status.ReaderID. ok is false if there is no
+// such stream.
+func (s *Streams) Open(vhost, name, id string, from Start, wake func()) (r *Reader, ok bool) {
+	r = &Reader{streams: s, queue: queue{vhost, name}, id: id, wake: wake, read: make(chan part, 1)}
 	r.more.Store(true)
 	s.view(func(m *fsm.Machine) {
 		var info fsm.StreamInfo
 		if info, ok = m.Stream(vhost, name); ok {
-			r.next = from.query(m, info)
+			r.next, r.stream = from.query(m, info), info.ID
+			r.updatePosition()
 		}
 	})
 	if ok {
@@ -84,6 +90,7 @@ func (r *Reader) Next() (*fsm.StreamMessage, error) {
 		r.held = nil // the empty slice would keep all messages of the part
 		r.bytes.Store(0)
 	}
+	r.updatePosition()
 	return m, nil
 }
 
@@ -154,6 +161,7 @@ func (r *Reader) take(p part) (bool, error) {
 	}
 	r.failed = 0
 	r.held, r.next.From = p.messages, p.next
+	r.updatePosition()
 	if len(p.messages) > 0 {
 		r.empty = 0
 		return true, nil

@@ -17,6 +17,7 @@ type Streams struct {
 
 	mu      sync.Mutex
 	readers map[queue]map[*Reader]struct{}
+	byID    map[string]*Reader
 	vhosts  map[string]*vhost
 	count   int
 }
@@ -41,7 +42,7 @@ const (
 // New returns a Streams without readers. view gives f the replica, as replica.Replica.View does.
 func New(view func(f func(*fsm.Machine))) *Streams {
 	return &Streams{view: view, disks: make(chan struct{}, mostDisks),
-		readers: make(map[queue]map[*Reader]struct{}), vhosts: make(map[string]*vhost)}
+		readers: make(map[queue]map[*Reader]struct{}), byID: make(map[string]*Reader), vhosts: make(map[string]*vhost)}
 }
 
 // Exists reports whether a queue is a stream.
@@ -79,6 +80,7 @@ func (s *Streams) add(r *Reader) {
 		s.readers[r.queue] = make(map[*Reader]struct{})
 	}
 	s.readers[r.queue][r] = struct{}{}
+	s.byID[r.id] = r
 	s.count++
 	if r.vhost = s.vhosts[r.queue.vhost]; r.vhost == nil {
 		// A read also decodes and filters, so it needs a processor.
@@ -97,6 +99,9 @@ func (s *Streams) remove(r *Reader) {
 	delete(s.readers[r.queue], r)
 	if len(s.readers[r.queue]) == 0 {
 		delete(s.readers, r.queue)
+	}
+	if s.byID[r.id] == r {
+		delete(s.byID, r.id)
 	}
 	s.count--
 	if r.vhost.readers--; r.vhost.readers == 0 {

@@ -20,6 +20,9 @@ type Node interface {
 	// Connections describes some connections in any order, without closed ones, each with the listed
 	// channels only.
 	Connections(ctx context.Context, channels map[status.ConnectionKey][]uint16) ([]status.Connection, error)
+	// StreamPositions returns how far consumers have read their streams, by node id. Nodes that do
+	// not answer are missing.
+	StreamPositions(ctx context.Context, q status.PositionQuery) map[string]status.Positions
 	// CloseConnection closes the connection of that name, on whichever node it is, with AMQP's 320
 	// and the reason. It returns false if there is none.
 	CloseConnection(ctx context.Context, name, reason string) (bool, error)
@@ -31,10 +34,11 @@ type Node interface {
 type Call struct {
 	*request.Call
 	node Node
+	lags *request.Lags
 }
 
 // NewCall adds clients to a request.
-func NewCall(c *request.Call, node Node) *Call { return &Call{c, node} }
+func NewCall(c *request.Call, node Node) *Call { return &Call{c, node, c.Viewer().Lags()} }
 
 type (
 	object   = request.Object

@@ -76,7 +76,17 @@ func (c *Call) consumers(all iter.Seq[fsm.ConsumerEntry]) request.Source[fsm.Con
 				channels[i] = some[i].Owner
 			}
 			who, err := c.Whose(channels)
-			return func(i int) object { return consumerObject(&some[i].ConsumerInfo, who) }, err
+			if err != nil {
+				return nil, err
+			}
+			lags := c.consumerLags(some, who)
+			return func(i int) object {
+				o := consumerObject(&some[i].ConsumerInfo, who)
+				if lag, ok := lags[i]; ok {
+					o["next_offset"], o["offset_lag"], o["lag_seconds"] = lag.Position, lag.Messages, lag.Seconds
+				}
+				return o
+			}, nil
 		},
 	}
 }

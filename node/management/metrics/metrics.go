@@ -36,6 +36,8 @@ type Node interface {
 	CountedBy() map[string]map[string]uint64
 	// LocalConnections describes the connections of this node, one at a time.
 	LocalConnections(yield func(status.Connection) bool)
+	// SlowestReaders returns the lowest position of this node's consumers in each stream.
+	SlowestReaders() []status.SlowestReader
 	// LocalAttempts returns the logins on this node, by protocol or by source.
 	LocalAttempts(bySource bool) []status.Attempts
 }

@@ -8,11 +8,11 @@ import (
 )
 
 // sumFamilies are the metrics of /metrics.
-var sumFamilies = append([]family{queueSums, exchangeSums, connectionSums, channelSums, waitingSum, maxEntryWork, usageSums}, append(globalFamilies, nodeFamilies...)...)
+var sumFamilies = append([]family{queueSums, streamSums, exchangeSums, connectionSums, channelSums, waitingSum, maxEntryWork, usageSums}, append(globalFamilies, nodeFamilies...)...)
 
 // objectFamilies have a series for each object.
 var objectFamilies = []family{
-	queueFamily(queueCoarse, queueConsumers, queueMetrics, queueDeliveries), exchangeFamily,
+	queueFamily(queueCoarse, queueConsumers, queueMetrics, queueDeliveries), streamFamily, streamLagFamily, exchangeFamily,
 	connectionFamily(connectionBytes, connectionMetrics), channelFamily, workFamily, usageFamily,
 }
 
@@ -29,6 +29,8 @@ var detailedFamilies = map[string]family{
 	"queue_consumer_count":          queueFamily(queueConsumers),
 	"queue_metrics":                 queueFamily(queueMetrics),
 	"queue_delivery_metrics":        queueFamily(queueDeliveries),
+	"stream_metrics":                streamFamily,
+	"stream_consumer_metrics":       streamLagFamily,
 	"exchange_metrics":              exchangeFamily,
 	"connection_coarse_metrics":     connectionFamily(connectionBytes),
 	"connection_metrics":            connectionFamily(connectionMetrics),
@@ -82,7 +84,7 @@ func queueFamily(columns ...[]queueColumn) family {
 		stream(s, s.prefix, slices.Concat(columns...), func(yield func(row[fsm.QueueStats]) bool) {
 			r := row[fsm.QueueStats]{new(fsm.QueueStats), []string{"queue", "", "vhost", ""}}
 			for q := range queues {
-				*r.of, r.labels[1], r.labels[3] = q.Item.QueueStats, q.Item.Name, q.VHost
+				*r.of, r.labels[1], r.labels[3] = q.Item.Backlog(), q.Item.Name, q.VHost
 				if s.queues.wants(q.Item.Name) && !yield(r) {
 					return
 				}

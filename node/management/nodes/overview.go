@@ -67,7 +67,7 @@ func (c *call) overview() error {
 	if err != nil {
 		return err
 	}
-	o["object_totals"] = object{"exchanges": t.Exchanges, "queues": t.Queues, "consumers": t.Consumers}
+	o["object_totals"] = object{"exchanges": t.Exchanges, "queues": t.Queues, "streams": t.Streams, "consumers": t.Consumers}
 	if err := c.addTotals(o, &t, bare); err != nil {
 		return err
 	}
@@ -99,6 +99,7 @@ func (c *call) addTotals(o object, t *fsm.Totals, bare bool) error {
 	queues := object{
 		"messages": t.Ready + t.Unacked + t.Parked + t.Retrying, "messages_ready": t.Ready, "messages_unacknowledged": t.Unacked,
 		"messages_parked": t.Parked, "messages_delayed": t.Delayed + t.Retrying,
+		"messages_in_streams": t.StreamMessages, "stream_size_bytes": t.StreamBytes,
 	}
 	o["queue_totals"] = queues
 	if !c.IsMonitor() { // the sums of its vhosts, of which there are no samples

@@ -176,7 +176,7 @@ const (
 // stream take hardly any once they are on disk.
 func memoryOf(q *fsm.QueueInfo) int {
 	n := queueMemory + q.Consumers*consumerMemory
-	if queueType(q) != "stream" {
+	if !q.IsStream {
 		n += q.Messages() * messageMemory
 	}
 	return n

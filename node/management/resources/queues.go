@@ -38,6 +38,10 @@ func (c *call) listQueues() error {
 	if err != nil {
 		return err
 	}
+	kind := c.R.URL.Query().Get("kind")
+	if kind != "" && kind != "queue" && kind != "stream" {
+		return request.BadRequest("kind must be queue or stream, not %q", kind)
+	}
 	keys := map[string]func(queueRef) any{
 		"name":  func(q queueRef) any { return q.Name },
 		"vhost": func(q queueRef) any { return q.VHost },
@@ -54,6 +58,9 @@ func (c *call) listQueues() error {
 	return request.Source[queueRef]{
 		All: func(yield func(queueRef) bool) {
 			for q := range c.Viewer().Queues(vhosts) {
+				if kind != "" && q.Item.IsStream != (kind == "stream") {
+					continue
+				}
 				ref := queueRef{Entity: request.Entity{VHost: q.VHost, Name: q.Item.Name}}
 				if number != nil {
 					ref.number = number(q.Item.QueueStats)
@@ -83,11 +90,12 @@ var queueNumbers = map[string]func(fsm.QueueStats) int64{
 	"message_bytes":                func(s fsm.QueueStats) int64 { return int64(s.Bytes()) },
 	"message_bytes_ready":          func(s fsm.QueueStats) int64 { return int64(s.ReadyBytes) },
 	"message_bytes_unacknowledged": func(s fsm.QueueStats) int64 { return int64(s.UnackedBytes) },
+	"stream.size_bytes":            func(s fsm.QueueStats) int64 { return int64(s.StreamBytes) },
 	"consumers":                    func(s fsm.QueueStats) int64 { return int64(s.Consumers) },
 }
 
 // prepare returns what describes queues; those without a name are deleted. It asks other nodes for
-// the owners of exclusive queues if the request wants them.
+// the owners of exclusive queues and the lag of streams, if the request wants them.
 func (d *queueDescriber) prepare(infos []fsm.QueueInfo) (request.Builder, error) {
 	const ownerField = "owner_pid_details"
 	var owners []command.Owner
@@ -97,6 +105,10 @@ func (d *queueDescriber) prepare(infos []fsm.QueueInfo) (request.Builder, error)
 		}
 	}
 	who, err := d.c.clients.Whose(owners)
+	var lags map[uint64]request.Lag
+	if d.wantsLag() {
+		lags = d.c.clients.MaxLags(infos)
+	}
 	_, heads := d.want[headTimestamp]
 	return func(i int) object {
 		q := &infos[i]
@@ -104,6 +116,9 @@ func (d *queueDescriber) prepare(infos []fsm.QueueInfo) (request.Builder, error)
 			return nil
 		}
 		o := d.object(q)
+		if q.IsStream && !d.bare && d.want.Has(streamField) {
+			o[streamField] = d.c.streamObject(q, lags)
+		}
 		if heads {
 			o[headTimestamp] = d.c.headTimestamp(q)
 		}

@@ -101,6 +101,7 @@ func (c *call) vhostObject(name string, state object, want request.Columns) (obj
 	}
 	stats := c.stats.VHost(name, &sum)
 	o["messages_parked"], o["messages_delayed"] = sum.Parked, sum.Retrying
+	o["messages_in_streams"] = sum.StreamMessages
 	o["message_stats"] = stats.Messages(nil, nil)
 	stats.AddLengths(o)
 	return o, nil

@@ -209,7 +209,8 @@ func inspect(view request.Viewer) *findings {
 		f.queues = append(f.queues, foundQueue{request.Entity{VHost: q.VHost, Name: q.Item.Name}, counts, q.Item.Consumers})
 		f.sums.AddQueue(&q.Item.QueueStats)
 		sum := f.vhosts[q.VHost]
-		for k, n := range counts {
+		backlog := q.Item.Backlog()
+		for k, n := range countsOf(&backlog) {
 			sum[k] += n
 		}
 	}

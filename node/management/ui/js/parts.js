@@ -3,9 +3,25 @@
 import { h } from "./dom.js";
 import { link } from "./router.js";
 import { session } from "./session.js";
-import { exact, isDate, moment, number, valueText } from "./format.js";
+import { duration, exact, isDate, moment, number, valueText } from "./format.js";
 
 export const time = (ms) => (ms && isDate(ms) ? h("time", { datetime: new Date(ms).toISOString(), title: exact(ms) }, moment(ms)) : "–");
+
+// ago shows how long ago a time was.
+export const ago = (ms) =>
+  ms && isDate(ms) ? h("time", { datetime: new Date(ms).toISOString(), title: exact(ms) }, `${duration(Math.max(0, Date.now() - ms))} ago`) : "–";
+
+// offset shows an offset of a stream without separators, so that it can be copied.
+export const offset = (n) => (typeof n === "number" ? String(n) : "–");
+
+// tile is one of the large numbers at the top of a page.
+export const tile = (name, value, about, href) =>
+  h(
+    "div",
+    { class: "tile" },
+    h("dt", {}, href ? h("a", { href }, name) : name),
+    h("dd", {}, h("span", { class: "big" }, typeof value === "number" ? number(value) : value), h("span", { class: "about" }, about)),
+  );
 
 export const badge = (text, { kind = "", title } = {}) => h("span", { class: `badge ${kind}`, title }, text);
 
@@ -13,6 +29,7 @@ export const badge = (text, { kind = "", title } = {}) => h("span", { class: `ba
 export const state = (text, kind) => h("span", { class: `state ${kind}` }, h("span", { class: `pip ${kind}`, "aria-hidden": "true" }), text);
 
 export const queueLink = (vhost, name) => h("a", { href: link("queues", vhost, name), class: "name" }, name);
+export const streamLink = (vhost, name) => h("a", { href: link("streams", vhost, name), class: "name" }, name);
 export const exchangeLink = (vhost, name) =>
   h("a", { href: link("exchanges", vhost, name || "amq.default"), class: "name" }, name || "(default exchange)");
 

@@ -10,6 +10,8 @@ import { policiesPage } from "./pages/policies.js";
 import { queuePage } from "./pages/queue.js";
 import { queuesPage } from "./pages/queues.js";
 import { shovelPage, shovelsPage } from "./pages/shovels.js";
+import { streamPage } from "./pages/stream.js";
+import { streamsPage } from "./pages/streams.js";
 import { limitsPage } from "./pages/limits.js";
 import { loginsPage } from "./pages/logins.js";
 import { permissionsPage, userPage, usersPage } from "./pages/users.js";
@@ -30,6 +32,9 @@ export const routes = [
   ["queues", queuesPage, "queues"],
   ["queues/:vhost/:name", queuePage, "queues"],
   ["queues/:vhost/:name/:tab", queuePage, "queues"],
+  ["streams", streamsPage, "streams"],
+  ["streams/:vhost/:name", streamPage, "streams"],
+  ["streams/:vhost/:name/:tab", streamPage, "streams"],
   ["route", routePage, "route"],
   ["cluster", clusterPage, "cluster"],
   ["cluster/:name", nodePage, "cluster"],

@@ -13,6 +13,7 @@ const sections = [
   ["channels", "Channels"],
   ["exchanges", "Exchanges"],
   ["queues", "Queues"],
+  ["streams", "Streams"],
   ["route", "Route preview"],
   ["cluster", "Cluster", may.monitor],
   ["admin", "Admin", may.makePolicies],

@@ -6,7 +6,7 @@ import { fill, h } from "../dom.js";
 import { bytes, duration, number, plural, short } from "../format.js";
 import { dialog, form, sure } from "../form.js";
 import { head, lag, meter, nodeState, nodeTable, role } from "../nodes.js";
-import { card, state } from "../parts.js";
+import { card, state, tile } from "../parts.js";
 import { go, link } from "../router.js";
 import { may, session, setCluster } from "../session.js";
 import { facts, plainTable } from "../table.js";
@@ -191,9 +191,6 @@ function stateVersion(flags) {
   const known = of(flags);
   return used === known ? number(used) : h("span", { class: "warn-text" }, `${used}; ${known} after all nodes are upgraded`);
 }
-
-const tile = (name, value, about) =>
-  h("div", { class: "tile" }, h("dt", {}, name), h("dd", {}, h("span", { class: "big" }, value), h("span", { class: "about" }, about)));
 
 const charts = [
   { id: "mem_used", title: "Memory", label: "Used", format: bytes },

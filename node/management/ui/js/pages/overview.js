@@ -3,11 +3,11 @@
 import { api } from "../api.js";
 import { chart, gauges, rates, spanChoice } from "../chart.js";
 import { fill, h } from "../dom.js";
-import { number, plural, rate, short } from "../format.js";
+import { bytes, number, plural, rate, short } from "../format.js";
 import { nodeTable } from "../nodes.js";
 import { link } from "../router.js";
 import { plainTable } from "../table.js";
-import { count } from "../parts.js";
+import { count, tile } from "../parts.js";
 import { may } from "../session.js";
 import { trend } from "../why.js";
 import { marked, trendCell } from "./queues.js";
@@ -28,6 +28,7 @@ const traffic = [
 
 // fastest asks for the queues that grow fastest.
 const fastest = {
+  kind: "queue",
   page: 1,
   page_size: 5,
   sort: "messages_details.rate",
@@ -64,7 +65,8 @@ export function overviewPage(context) {
       tile("Published", perSecond("publish"), `${perSecond("confirm")} confirmed`),
       tile("Delivered", perSecond("deliver_get"), `${perSecond("ack")} acknowledged`),
       tile("Connections", short(objects.connections), plural(objects.channels, "channel"), link("connections")),
-      tile("Queues", short(objects.queues), `${number(objects.exchanges)} exchanges`, link("queues")),
+      tile("Queues", short(objects.queues - objects.streams), `${number(objects.exchanges)} exchanges`, link("queues")),
+      objects.streams ? tile("Streams", short(objects.streams), bytes(totals.stream_size_bytes), link("streams")) : null,
       tile("Consumers", short(objects.consumers), `${number(totals.messages_unacknowledged)} unacknowledged`),
     );
     growing.hidden = queues.length === 0;
@@ -118,14 +120,6 @@ const byState = (totals) =>
   ]
     .filter(Boolean)
     .join(", ");
-
-const tile = (name, value, about, href) =>
-  h(
-    "div",
-    { class: "tile" },
-    h("dt", {}, href ? h("a", { href }, name) : name),
-    h("dd", {}, h("span", { class: "big" }, value), h("span", { class: "about" }, about)),
-  );
 
 function churnCard(churn) {
   if (!churn?.connection_created_details) return null;

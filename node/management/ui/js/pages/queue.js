@@ -5,12 +5,12 @@ import { bindingsOf } from "../bindings.js";
 import { chart, gauges, rates, spanChoice } from "../chart.js";
 import { consumerTable } from "../consumers.js";
 import { fill, h } from "../dom.js";
-import { bytes, number, plural, rate, short } from "../format.js";
+import { bytes, plural, rate, short } from "../format.js";
 import { sure } from "../form.js";
 import { getPart } from "../get.js";
 import { browser } from "../browse.js";
 import { mover } from "../move.js";
-import { card, connectionLink, features, state, tabs, values } from "../parts.js";
+import { card, connectionLink, features, state, tabs, tile, values } from "../parts.js";
 import { publisher } from "../publish.js";
 import { go, link } from "../router.js";
 import { facts } from "../table.js";
@@ -36,6 +36,7 @@ const labels = { "": "Overview", messages: "Messages", move: "Move", publish: "P
 export function queuePage(context) {
   const { vhost, name, tab = "" } = context.params;
   const part = pages[tab] ?? overview;
+  showAsItsKind(context, "queues");
   return {
     title: name,
     about: `Queue in virtual host ${vhost}`,
@@ -53,6 +54,21 @@ export function queuePage(context) {
       part(context),
     ],
   };
+}
+
+// showAsItsKind moves on to the page of a stream, or of a queue, if the object is not of the
+// section. Links in bindings and elsewhere do not know its type.
+export function showAsItsKind(context, section) {
+  const { vhost, name, tab } = context.params;
+  const request = new AbortController();
+  context.onEnd(() => request.abort());
+  api.get(["queues", vhost, name], { columns: "type" }, request.signal).then(
+    ({ type }) => {
+      const right = type === "stream" ? "streams" : "queues";
+      if (right !== section && !request.signal.aborted) location.replace(link(right, vhost, name, ...(tab ? [tab] : [])));
+    },
+    () => {}, // the page reports its own errors
+  );
 }
 
 function overview(context) {
@@ -126,14 +142,7 @@ function overview(context) {
   );
 }
 
-const pick = (o, series) => Object.fromEntries(series.map((s) => [s.id, o[`${s.id}_details`]]));
-const tile = (name, n, about, href) =>
-  h(
-    "div",
-    { class: "tile" },
-    h("dt", {}, href ? h("a", { href }, name) : name),
-    h("dd", {}, h("span", { class: "big" }, number(n)), h("span", { class: "about" }, about)),
-  );
+export const pick = (o, series) => Object.fromEntries(series.map((s) => [s.id, o[`${s.id}_details`]]));
 
 function publish(context) {
   const { vhost, name } = context.params;
@@ -180,18 +189,19 @@ async function purge(context) {
   });
 }
 
-async function remove(vhost, name) {
+export async function remove(vhost, name, kind = "queue") {
   await attempt("", async () => {
     const q = await counts(vhost, name);
     const yes = await sure({
-      title: `Delete queue ${name}?`,
-      action: "Delete queue",
+      title: `Delete ${kind} ${name}?`,
+      action: `Delete ${kind}`,
       typed: q.messages > 0 || q.consumers > 0 ? name : undefined,
       text: [
         q.messages ? `${plural(q.messages, "message")} will be lost.` : "It is empty.",
         q.consumers ? `${plural(q.consumers, "consumer")} will be cancelled.` : null,
       ],
     });
-    if (yes && (await attempt(`Queue ${name} deleted.`, () => api.delete(["queues", vhost, name])))) go("queues");
+    const done = `${kind === "stream" ? "Stream" : "Queue"} ${name} deleted.`;
+    if (yes && (await attempt(done, () => api.delete(["queues", vhost, name])))) go(`${kind}s`);
   });
 }

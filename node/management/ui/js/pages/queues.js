@@ -11,7 +11,7 @@ import { dataTable } from "../table.js";
 import { say } from "../toast.js";
 import { trend } from "../why.js";
 
-const perSecond = (name) => ({
+export const perSecond = (name) => ({
   sort: `message_stats.${name}_details.rate`,
   num: true,
   cell: (q) => rateCell(q.message_stats?.[`${name}_details`]?.rate),
@@ -95,7 +95,7 @@ export function queuesPage(context) {
     one: "queue",
     needs: ["name", "vhost"],
     key: (q) => `${q.vhost}\u0000${q.name}`,
-    load: (query, signal) => api.get(scoped("queues"), query, signal),
+    load: (query, signal) => api.get(scoped("queues"), { ...query, kind: "queue" }, signal),
     empty: [h("p", { class: "empty-title" }, "No queues yet"), h("p", {}, "Clients usually declare their queues. You can also declare one below.")],
   });
   const declare = form({
@@ -108,9 +108,9 @@ export function queuesPage(context) {
         name: "type",
         label: "Type",
         type: "select",
-        options: [{ value: "", label: "Virtual host's default" }, "classic", "quorum", "stream"],
+        options: [{ value: "", label: "Virtual host's default" }, "classic", "quorum"],
         value: "",
-        help: "All queues are replicated to every node. Consumers of a stream read it at their own position and remove nothing.",
+        help: "All queues are replicated to every node. Streams have their own page.",
       },
       {
         name: "durability",

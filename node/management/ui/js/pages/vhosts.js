@@ -108,6 +108,7 @@ export function vhostPage(context) {
             ["Tracing", v.tracing ? "copies of all messages go to amq.rabbitmq.trace" : "off"],
             ["Runs on", Object.keys(v.cluster_state).join(", ")],
             ["Messages", `${number(v.messages_ready)} ready, ${number(v.messages_unacknowledged)} unacknowledged`],
+            v.messages_in_streams ? ["Messages in streams", number(v.messages_in_streams)] : null,
             ["Message bytes", used(v.usage.messages)],
             ["Memory of the message index", used(v.usage.index)],
             ["Memory of the topology", used(v.usage.topology)],
