@@ -16,6 +16,7 @@ var triedElsewhere = map[string]string{
 	"cancel_delayed": "TestDelayedOutliveFaults", "completion": "TestVerbs, by __complete", "help": "cobra's own",
 	"drain": "TestRollingRestart", "revive": "TestRollingRestart", "add_member": "TestGrowAndShrink", "await_online_quorum_plus_one": "TestRollingRestart",
 	"reload": "TestReload", "shovel": "TestShovelCommand", "shovel_status": "TestShovel", "restart_shovel": "TestShovel", "delete_shovel": "TestShovel",
+	"delete_message": "TestSearchOnDisk", "retry_message": "TestSearchOnDisk",
 	"trace_on": "TestFirehose", "trace_off": "TestFirehose",
 	"await_online_nodes": "TestJoinClusterScripts",
 	"set_log_level":      "TestSetLogLevel", "list_mqtt_connections": "TestMQTTManagement",

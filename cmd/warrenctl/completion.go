@@ -51,7 +51,8 @@ var (
 
 // argumentNames say what the arguments of commands name, in order.
 var argumentNames = map[string][]nameSource{
-	"purge_queue": {someQueue}, "delete_queue": {someQueue}, "browse": {someQueue}, "move": {someQueue}, "quorum_status": {someQueue},
+	"purge_queue": {someQueue}, "delete_queue": {someQueue}, "browse": {someQueue}, "move": {someQueue},
+	"delete_message": {someQueue}, "retry_message": {someQueue}, "quorum_status": {someQueue},
 	"route":            {someExchange},
 	"close_connection": {someConnection}, "close_all_user_connections": {someUser},
 	"forget_cluster_node": {someNode}, "transfer_leadership": {someNode}, "add_member": {someNode},

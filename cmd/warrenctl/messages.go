@@ -8,18 +8,27 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 )
 
 // A filter selects messages by flags.
-type filter struct{ exchange, key, headers string }
+type filter struct {
+	exchange, key, headers         string
+	header                         []string
+	messageID, correlationID, text string
+}
 
 func (f *filter) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.exchange, "exchange", "", "only messages published to this `EXCHANGE`")
 	cmd.Flags().StringVar(&f.key, "routing-key", "", "only messages with this routing `KEY`")
 	cmd.Flags().StringVar(&f.headers, "headers", "", "only messages with these headers, a `JSON` object like '{\"tenant\": 7}'")
+	cmd.Flags().StringArrayVar(&f.header, "header", nil, "only messages with this header: `NAME` or NAME=VALUE; may be repeated")
+	cmd.Flags().StringVar(&f.messageID, "message-id", "", "only messages with this message `ID`")
+	cmd.Flags().StringVar(&f.correlationID, "correlation-id", "", "only messages with this correlation `ID`")
+	cmd.Flags().StringVar(&f.text, "text", "", "only messages whose payload contains this `TEXT`; case-sensitive")
 }
 
 // fields returns the given parts of the filter, by their names in the API.
@@ -31,11 +40,30 @@ func (f *filter) fields(cmd *cobra.Command) (map[string]any, error) {
 	if cmd.Flags().Changed("routing-key") {
 		fields["routing_key"] = f.key
 	}
+	for name, value := range map[string]string{"message_id": f.messageID, "correlation_id": f.correlationID, "text": f.text} {
+		if value != "" {
+			fields[name] = value
+		} else if flag := strings.ReplaceAll(name, "_", "-"); cmd.Flags().Changed(flag) { // it would select all
+			return nil, usageError("--%s must not be empty", flag)
+		}
+	}
+	var given map[string]json.RawMessage
 	if f.headers != "" {
-		var headers map[string]json.RawMessage
-		if err := json.Unmarshal([]byte(f.headers), &headers); err != nil {
+		if err := json.Unmarshal([]byte(f.headers), &given); err != nil {
 			return nil, dataError("Could not parse JSON document: %w", err)
 		}
+	}
+	headers := object{}
+	for name, value := range given {
+		headers[name] = value
+	}
+	for _, h := range f.header {
+		name, value, hasValue := strings.Cut(h, "=")
+		if headers[name] = nil; hasValue {
+			headers[name] = value
+		}
+	}
+	if len(headers) > 0 {
 		fields["headers"] = headers
 	}
 	return fields, nil
@@ -45,10 +73,13 @@ func (f *filter) fields(cmd *cobra.Command) (map[string]any, error) {
 type browsed struct {
 	Messages []map[string]any `json:"messages"`
 	Next     *string          `json:"next"`
+
+	Scanned   int `json:"scanned"`
+	Remaining int `json:"remaining"`
 }
 
 var browseColumns = []column{
-	col("sequence"), col("state"), col("redelivered"), col("delivery_count"), col("exchange"), col("routing_key"),
+	col("id", "id", "sequence"), col("sequence"), col("state"), col("redelivered"), col("delivery_count"), col("exchange"), col("routing_key"),
 	{name: "properties", paths: []string{"properties"}, document: true}, col("expires_at"),
 	col("payload_bytes"), col("payload"), col("payload_encoding"),
 }
@@ -57,14 +88,17 @@ func (o *options) browseCommand() *cobra.Command {
 	var f filter
 	var state, from string
 	var count, truncate int
-	l := list{name: "browse", columns: browseColumns, defaults: []string{"sequence", "state", "exchange", "routing_key", "payload_bytes", "payload"}}
+	l := list{name: "browse", columns: browseColumns, defaults: []string{"id", "state", "exchange", "routing_key", "payload_bytes", "payload"}}
 	cmd := &cobra.Command{
 		Use:   "browse QUEUE [COLUMN...]",
-		Short: "Show the messages of a queue without consuming them",
+		Short: "Show or search the messages of a queue without consuming them",
 		Long: `Show the messages of a queue in order, without consuming them or changing their redelivered flag.
 
-Columns: sequence, state, redelivered, delivery_count, exchange, routing_key, properties, expires_at,
-payload_bytes, payload, payload_encoding.`,
+With a filter, it searches until it has --count matches, and reports its progress. Ctrl-C stops it,
+prints the matches so far, and says where to continue. --timeout applies to each step of a search.
+
+Columns: id, sequence, state, redelivered, delivery_count, exchange, routing_key, properties,
+expires_at, payload_bytes, payload, payload_encoding.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			columns, err := l.choose(args[1:])
@@ -80,17 +114,16 @@ payload_bytes, payload, payload_encoding.`,
 				if text, ok := v.(string); ok {
 					query.Set(name, text)
 				} else {
-					query.Set(name, f.headers)
+					b, _ := json.Marshal(v) // strings and valid JSON
+					query.Set(name, string(b))
 				}
 			}
 			if state != "" {
 				query.Set("state", state)
 			}
-			ctx, cancel := o.deadline(cmd.Context())
-			defer cancel()
 			o.banner("Browsing queue '%s' in vhost '%s' ...", args[0], o.vhost)
-			all, next, err := o.browse(ctx, path("queues", o.vhost, args[0], "messages"), query, from, count)
-			if err != nil {
+			all, next, err := o.browse(cmd.Context(), path("queues", o.vhost, args[0], "messages"), query, from, count)
+			if err != nil && next == "" {
 				return nameMissing(err, "Queue '%s' in vhost '%s' does not exist", args[0], o.vhost)
 			}
 			if err := o.print(fill(columns, all)); err != nil {
@@ -99,7 +132,7 @@ payload_bytes, payload, payload_encoding.`,
 			if next != "" {
 				o.banner("There may be more: --from %s", next)
 			}
-			return nil
+			return err
 		},
 	}
 	f.flags(cmd)
@@ -113,28 +146,70 @@ payload_bytes, payload, payload_encoding.`,
 // browsePage is the most messages of a page.
 const browsePage = 500
 
-// browse requests pages until it has enough messages, or there are no more.
+// browse requests pages until it has enough messages, or there are no more. With an error, it also
+// returns what earlier pages had, and where to continue.
 func (o *options) browse(ctx context.Context, path string, query url.Values, from string, count int) (all []map[string]any, next string, err error) {
 	if count < 1 {
 		return nil, "", usageError("count must be a positive number, not %d", count)
 	}
-	for {
+	for scanned, progress := 0, o.progress(); ; from = next {
 		query.Set("count", strconv.Itoa(min(count-len(all), browsePage)))
 		if from != "" {
 			query.Set("from", from)
 		}
 		var page browsed
-		if err := o.get(ctx, path+"?"+query.Encode(), &page); err != nil {
-			return nil, "", err
+		step, cancel := o.deadline(ctx)
+		err := o.get(step, path+"?"+query.Encode(), &page)
+		cancel()
+		if err != nil {
+			return all, next, err
 		}
 		all = append(all, page.Messages...)
 		if page.Next == nil {
 			return all, "", nil
 		}
-		if from = *page.Next; len(all) >= count {
-			return all, from, nil
+		if next = *page.Next; len(all) >= count {
+			return all, next, nil
 		}
+		scanned += page.Scanned
+		progress.tell("Searched %d of %d messages, found %d", scanned, scanned+page.Remaining, len(all))
 	}
+}
+
+func (o *options) deleteMessageCommand() *cobra.Command {
+	cmd := o.command("delete_message QUEUE ID", "Delete one message of a queue", cobra.ExactArgs(2), func(ctx context.Context, args []string) error {
+		o.banner("Deleting message %s of queue '%s' in vhost '%s' ...", args[1], args[0], o.vhost)
+		return o.explainMissing(o.remove(ctx, path("queues", o.vhost, args[0], "messages", args[1])), args[0])
+	})
+	cmd.Long = `Delete one message of a queue, unless it is unacknowledged. The message is not dead-lettered. ID is as
+in 'warrenctl browse'.`
+	return cmd
+}
+
+func (o *options) retryMessageCommand() *cobra.Command {
+	cmd := o.command("retry_message QUEUE ID", "Retry one dead letter, parked or delayed message now", cobra.ExactArgs(2), func(ctx context.Context, args []string) error {
+		o.banner("Retrying message %s of queue '%s' in vhost '%s' ...", args[1], args[0], o.vhost)
+		var answer struct{ Queue string }
+		if err := o.call(ctx, http.MethodPost, path("queues", o.vhost, args[0], "messages", args[1], "retry"), nil, nil, &answer); err != nil {
+			return o.explainMissing(err, args[0])
+		}
+		if o.isJSON() {
+			return o.printObject(object{"queue": answer.Queue})
+		}
+		o.banner("The message is now in queue '%s'.", answer.Queue)
+		return nil
+	})
+	cmd.Long = `Return a dead letter to the queue where it died last, or make a parked or delayed message ready now.
+ID is as in 'warrenctl browse'.`
+	return cmd
+}
+
+// explainMissing names the queue in a 404 that has no reason of its own.
+func (o *options) explainMissing(err error, queue string) error {
+	if missing := new(notFound); errors.As(err, &missing) && missing.reason != "Not Found" {
+		return nameMissing(err, "%s", missing.reason)
+	}
+	return nameMissing(err, "Queue '%s' in vhost '%s' does not exist", queue, o.vhost)
 }
 
 // target is where to move messages, by flags.

@@ -1,18 +1,23 @@
 package main
 
 import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"slices"
+	"strings"
 	"testing"
 )
 
 func TestBrowse(t *testing.T) {
 	f := newFake(t, answers{
-		"GET /api/queues/%2F/q/messages": {200, `{"messages":[{"sequence":"1","state":"ready","exchange":"x","routing_key":"k","payload_bytes":3,"payload":"one","properties":{"headers":{"a":1}}}],"next":"2"}`},
+		"GET /api/queues/%2F/q/messages": {200, `{"messages":[{"id":"7-1","sequence":"1","state":"ready","exchange":"x","routing_key":"k","payload_bytes":3,"payload":"one","properties":{"headers":{"a":1}}}],"next":"2"}`},
 		"GET /api/queues/%2F/e/messages": {200, `{"messages":[],"next":null}`},
 	})
 	f.expect(t, []string{"browse", "q", "--count", "1"}, 0, `Browsing queue 'q' in vhost '/' ...
-sequence	state	exchange	routing_key	payload_bytes	payload
-1	ready	x	k	3	one
+id	state	exchange	routing_key	payload_bytes	payload
+7-1	ready	x	k	3	one
 There may be more: --from 2
 `, "")
 	f.expect(t, []string{"browse", "-q", "q", "--count", "2", "properties"}, 0, "properties\n{\"headers\":{\"a\":1}}\n{\"headers\":{\"a\":1}}\n", "")
@@ -20,8 +25,29 @@ There may be more: --from 2
 	f.expect(t, []string{"browse", "-q", "none"}, exitData, "", "Error: Queue 'none' in vhost '/' does not exist\n")
 	f.expect(t, []string{"browse", "-q", "q", "--count", "0"}, exitUsage, "", "Error: count must be a positive number, not 0\n")
 	f.expect(t, []string{"browse", "-q", "q", "--headers", "{"}, exitData, "", "Error: Could not parse JSON document: unexpected end of JSON input\n")
+	f.expect(t, []string{"browse", "-q", "q", "--text", ""}, exitUsage, "", "Error: --text must not be empty\n")
 	f.expect(t, []string{"browse", "-q", "q", "odd"}, exitUsage, "",
-		"Error: browse has no column odd. Columns: sequence, state, redelivered, delivery_count, exchange, routing_key, properties, expires_at, payload_bytes, payload, payload_encoding\n")
+		"Error: browse has no column odd. Columns: id, sequence, state, redelivered, delivery_count, exchange, routing_key, properties, expires_at, payload_bytes, payload, payload_encoding\n")
+}
+
+// TestBrowseStops interrupts a search during its second request.
+func TestBrowseStops(t *testing.T) {
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Has("from") {
+			interrupt()
+			<-r.Context().Done()
+			return
+		}
+		fmt.Fprint(w, `{"messages":[{"id":"7-1"}],"next":"900","scanned":899,"remaining":5000}`)
+	}))
+	defer server.Close()
+	var out, errs strings.Builder
+	code := Run(ctx, []string{"-n", server.URL, "browse", "q", "id", "--text", "x"}, &out, &errs)
+	if code == 0 || !strings.HasSuffix(out.String(), "id\n7-1\nThere may be more: --from 900\n") || errs.String() != "Error: interrupted\n" {
+		t.Errorf("exit %d\n%s%s", code, &out, &errs)
+	}
 }
 
 func TestMove(t *testing.T) {

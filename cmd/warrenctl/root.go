@@ -148,7 +148,8 @@ Commands, columns and output are those of rabbitmqctl where both have them.`,
 		o.listQueuesCommand(),
 		o.clusterStatusCommand(), o.leaderCommand(), o.statusCommand(), o.transferCommand(), o.pingCommand(), o.awaitCommand(),
 		o.purgeCommand(), o.cancelDelayedCommand(), o.deleteQueueCommand(),
-		o.browseCommand(), o.moveCommand(), o.routeCommand(), o.backupCommand(), o.setLogLevelCommand(),
+		o.browseCommand(), o.moveCommand(), o.deleteMessageCommand(), o.retryMessageCommand(),
+		o.routeCommand(), o.backupCommand(), o.setLogLevelCommand(),
 	)
 	root.AddCommand(o.maintenanceCommands()...)
 	root.AddCommand(o.policyCommands()...)
@@ -260,7 +261,7 @@ func (o *options) command(use, short string, args cobra.PositionalArgs, f func(c
 
 // commandGroups orders the commands of the help text. A * in a name stands for any text.
 var commandGroups = []struct{ title, names string }{
-	{"Queues and messages", "list_queues list_stream* list_exchanges list_bindings list_consumers delete_queue purge_queue browse move route *_delayed"},
+	{"Queues and messages", "list_queues list_stream* list_exchanges list_bindings list_consumers delete_queue purge_queue browse move *_message route *_delayed"},
 	{"Clients", "list_connections list_mqtt_connections list_channels close_*"},
 	{"Cluster", "status cluster_status leader observer *leadership drain revive await_* *_member forget_* *_app *reset join_cluster reload stop shutdown environment set_cluster_name reset_cluster_time listeners *_log_level"},
 	{"Backup and definitions", "backup *_definitions"},

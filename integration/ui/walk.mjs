@@ -134,6 +134,43 @@ async function publishAndBrowse() {
   assert.deepEqual([q.messages_ready, q.message_stats.get, q.message_stats.redeliver], [4, 0, 0], "looking took nothing");
 }
 
+// The search continues over several answers, stops and resumes. Then one dead letter is retried and
+// one deleted.
+async function searchAndRetry() {
+  const [dead, work] = ["dead-letters", "dying"];
+  await api(http, "PUT", ["queues", "/", dead], { durable: true });
+  const dies = { "x-message-ttl": 0, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": dead };
+  await api(http, "PUT", ["queues", "/", work], { durable: true, arguments: dies });
+  for (const payload of ["hay", "needle 1", "needle 2", "needle 3"]) {
+    await api(http, "POST", ["exchanges", "/", "amq.default", "publish"], { routing_key: work, properties: {}, payload, payload_encoding: "string" });
+  }
+  await eventually("all died", async () => (await inQueue(dead)).messages_ready === 4);
+  await api(http, "DELETE", ["queues", "/", work]);
+  await api(http, "PUT", ["queues", "/", work], { durable: true });
+  await visit(page, `queues/%2F/${dead}/messages`, dead);
+  const searches = (url) => url.searchParams.has("text");
+  await page.route(searches, (route) => {
+    if (route.request().url().includes("from=")) return; // no answer, until the user stops
+    route.fulfill({ json: { messages: [], next: "2", scanned: 1, remaining: 3 } });
+  });
+  await page.getByLabel("Search for").fill("needle");
+  await page.keyboard.press("Enter");
+  await page.getByText("Searched 1 of 4 messages, found 0.").waitFor();
+  await page.getByRole("button", { name: "Stop" }).click();
+  await page.getByText("Stopped.").waitFor();
+  await accessible(page, "a search");
+  await page.unroute(searches);
+  await page.getByRole("button", { name: "Continue" }).click();
+  await page.getByRole("button", { name: "Retry message 2" }).click();
+  await page.getByText(`Message 2 is now in ${work}.`).waitFor();
+  await page.getByRole("button", { name: "Show message 3" }).click();
+  await page.getByRole("dialog").getByRole("button", { name: "Delete message 3" }).click();
+  await page.getByRole("dialog").getByRole("button", { name: "Delete message", exact: true }).click();
+  await page.getByText("1 message on this page.").waitFor();
+  assert.deepEqual([(await inQueue(dead)).messages_ready, (await inQueue(work)).messages_ready], [2, 1]);
+  for (const name of [dead, work]) await api(http, "DELETE", ["queues", "/", name]);
+}
+
 // A publisher may put any time on a message, and any headers that look like the broker's own.
 async function strangeMessages() {
   await api(http, "PUT", ["queues", "/", "strange"], { durable: true });
@@ -298,6 +335,7 @@ for (const step of [
   strangeMessages,
   move,
   deadLetters,
+  searchAndRetry,
   longList,
   everyPage,
   keyboard,

@@ -3009,7 +3009,7 @@ components:
       type: object
       required: [payload_bytes, redelivered, exchange, routing_key, properties, payload, payload_encoding, state, sequence, delivery_count, acquired_count, expires_at]
       properties:
-        id: {type: string, description: 'never identifies another message; a moved message gets a new one'}
+        id: {type: string, description: 'never identifies another message; a moved message gets a new one. Absent in streams'}
         payload_bytes: {type: integer}
         redelivered: {type: boolean}
         exchange: {type: string}

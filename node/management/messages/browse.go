@@ -96,7 +96,9 @@ func (c *call) browsePage(q *request.MessageQuery, show *getRequest) (list []obj
 				return nil, 0, err
 			}
 			addBrowsed(o, b)
-			o["id"] = fmt.Sprintf("%d-%d", some.QueueID, b.Sequence)
+			if b.At == 0 { // messages of streams cannot be deleted or retried
+				o["id"] = fmt.Sprintf("%d-%d", some.QueueID, b.Sequence)
+			}
 			if len(found.list) < most && !found.full() {
 				continue
 			}

@@ -1,13 +1,15 @@
-// Browses the messages of a queue page by page, without consuming them.
+// Browses and searches the messages of a queue page by page, without consuming them. Deletes or
+// retries single ones.
 
-import { api } from "./api.js";
+import { api, isAbort } from "./api.js";
 import { fill, h } from "./dom.js";
 import { number, plural } from "./format.js";
-import { field, form } from "./form.js";
-import { filterFields, filterOf } from "./filter.js";
+import { field, form, sure } from "./form.js";
+import { filterFields, filterOf, searchFields } from "./filter.js";
 import { icon } from "./icons.js";
 import { isDeadLetter, messageTable } from "./messages.js";
 import { link } from "./router.js";
+import { attempt, say } from "./toast.js";
 
 const states = ["ready", "unacknowledged", "delayed", "parked"];
 const units = [
@@ -22,9 +24,14 @@ export function browser(context) {
   const path = ["queues", vhost, name, "messages"];
   const result = h("section", { class: "card flush" });
   const said = h("p", { class: "hide", role: "status" });
-  let asked = {};
+  let asked = { count: 50 };
   let starts = [""]; // the starts of the visited pages; the last one is shown
+  let shown = {};
+  let search = null; // aborts the requests for the page that is loading
+  context.onEnd(() => search?.abort());
 
+  const find = form({ label: "Search messages", action: "Search", reset: false, fields: searchFields(), run: apply });
+  find.element.classList.add("inline");
   const look = form({
     label: "Filter messages",
     action: "Show messages",
@@ -44,49 +51,103 @@ export function browser(context) {
       { name: "unit", label: "Unit of age", type: "select", options: units, value: 60 },
       { name: "younger", label: "Younger than", type: "number", min: 0, step: "any" },
     ].map((f) => (f.read ? f : field(f))),
-    async run(v) {
-      const filter = filterOf(v);
-      asked = {
-        state: v.state,
-        count: v.count,
-        exchange: filter.exchange,
-        routing_key: filter.routing_key,
-        headers: filter.headers ? JSON.stringify(filter.headers) : "",
-        min_age: v.older === null ? "" : v.older * v.unit,
-        max_age: v.younger === null ? "" : v.younger * v.unit,
-      };
-      starts = [""];
-      await show();
-    },
+    run: apply,
   });
 
-  const load = (signal) => api.get(path, { ...asked, from: starts.at(-1), truncate: 1024 }, signal);
+  // apply shows the first page for the values of both forms.
+  function apply() {
+    const v = Object.fromEntries(Object.values({ ...find.fields, ...look.fields }).map((f) => [f.name, f.read()]));
+    const filter = filterOf(v);
+    asked = {
+      ...filter,
+      headers: filter.headers ? JSON.stringify(filter.headers) : "",
+      state: v.state,
+      count: Number(v.count),
+      min_age: v.older === null ? "" : v.older * v.unit,
+      max_age: v.younger === null ? "" : v.younger * v.unit,
+    };
+    starts = [""];
+    show();
+  }
 
   // whole fetches one message with up to a mebibyte of its payload.
   async function whole(m) {
     const { messages } = await api.get(path, { from: m.sequence, count: 1, truncate: 1 << 20 });
-    if (messages[0]?.sequence !== m.sequence) throw new Error("The message has left the queue.");
+    if (messages[0]?.sequence !== m.sequence || messages[0].id !== m.id) throw new Error("The message has left the queue.");
     return messages[0];
   }
 
-  async function show() {
-    draw(await load());
-  }
-  const turn = async (change) => {
-    const before = [...starts];
-    change();
+  // show fills a page. The server bounds the work of a request, so a search sends requests until
+  // the page is full, the queue ends, or the user stops it.
+  async function show(page = { messages: [], next: starts.at(-1), scanned: 0, remaining: 0 }) {
+    search?.abort();
+    const mine = new AbortController();
+    search = mine;
     try {
-      await show();
+      do {
+        const query = { ...asked, count: asked.count - page.messages.length, from: page.next, truncate: 1024 };
+        const { messages, next, scanned, remaining } = await api.get(path, query, mine.signal);
+        Object.assign(page, { messages: [...page.messages, ...messages], next, remaining, scanned: page.scanned + scanned });
+        page.partial = next !== null && page.messages.length < asked.count;
+        context.problem(null);
+        draw(page, page.partial);
+      } while (page.partial);
     } catch (e) {
-      starts = before;
-      context.problem(e);
+      if (search !== mine) return;
+      if (!isAbort(e)) context.problem(e);
+      page.partial = true;
+      draw(page, false);
     }
+  }
+  const turn = (change) => {
+    change();
+    show();
   };
 
-  function draw({ messages, next }) {
-    context.problem(null);
+  // actions returns the buttons that delete and retry a message of a page.
+  const actions =
+    (page) =>
+    (m, before = () => {}) => {
+      if (m.state === "unacknowledged") return null;
+      const button = (label, act) =>
+        h("button", { type: "button", class: "small", "aria-label": `${label} message ${m.sequence}`, onclick: () => run(act) }, label);
+      async function run(act) {
+        before();
+        if (!(await act())) return;
+        const stays = act === retry && m.state === "delayed";
+        page.messages = page.messages.flatMap((one) => (one.id !== m.id ? [one] : stays ? [{ ...one, state: "ready" }] : []));
+        if (page.messages.length === 0 && !page.partial) show();
+        else if (page === shown.page) draw(page, shown.running);
+      }
+      const retry = () => attempt("", async () => say(`Message ${m.sequence} is now in ${(await api.post([...path, m.id, "retry"])).queue}.`));
+      const remove = async () =>
+        (await sure({ title: `Delete message ${m.sequence}?`, action: "Delete message", text: "It is not dead-lettered. This cannot be undone." })) &&
+        attempt(`Message ${m.sequence} deleted.`, () => api.delete([...path, m.id]));
+      return [m.state !== "ready" || isDeadLetter(m) ? button("Retry", retry) : null, button("Delete", remove)];
+    };
+
+  // progress says how far a search has come, and lets the user stop or continue it.
+  function progress(page, running) {
+    const total = page.scanned + page.remaining;
+    const text = `Searched ${number(page.scanned)} of ${plural(total, "message")}, found ${number(page.messages.length)}.`;
+    return h(
+      "div",
+      { class: "search-progress" },
+      h("progress", { max: Math.max(total, 1), value: page.scanned, "aria-label": "Messages searched" }),
+      h("span", {}, running ? text : `Stopped. ${text}`),
+      h("button", { type: "button", class: "small", onclick: () => (running ? search.abort() : resume(page)) }, running ? "Stop" : "Continue"),
+    );
+  }
+  function resume(page) {
+    draw(page, true);
+    show(page);
+  }
+
+  function draw(page, running) {
+    shown = { page, running };
+    const { messages, next } = page;
     const first = starts.length === 1;
-    said.textContent = `${plural(messages.length, "message")} shown, page ${starts.length}`;
+    said.textContent = running ? "Searching." : `${plural(messages.length, "message")} shown, page ${starts.length}`;
     fill(
       result,
       h(
@@ -117,13 +178,20 @@ export function browser(context) {
           h("button", { type: "button", class: "small", disabled: next === null, onclick: () => turn(() => starts.push(next)) }, "Next"),
         ),
       ),
+      page.partial ? progress(page, running) : null,
       messages.length
-        ? messageTable(messages, { browsed: true, whole })
+        ? messageTable(messages, { browsed: true, whole, actions: actions(page) })
         : h(
             "div",
             { class: "empty" },
-            h("p", { class: "empty-title" }, next ? "No match so far" : "No messages"),
-            h("p", {}, next ? "The queue is long. Click Next to search on." : "The queue is empty, or no message matches the filter."),
+            h("p", { class: "empty-title" }, page.partial ? "No match so far" : "No messages"),
+            page.partial
+              ? null
+              : h(
+                  "p",
+                  {},
+                  page.scanned ? `None of ${plural(page.scanned, "message")} matches.` : first ? "The queue is empty." : "No more messages follow.",
+                ),
           ),
       h(
         "div",
@@ -131,12 +199,15 @@ export function browser(context) {
         `${plural(messages.length, "message")} on this page. Browsing does not consume messages or change their order.`,
       ),
     );
+    const bar = result.querySelector("progress");
+    if (bar) bar.value = page.scanned; // patching sets attributes only
   }
 
-  show().catch((e) => context.problem(e));
+  show();
   return h(
     "div",
     { class: "stack" },
+    h("section", { class: "card" }, find.element),
     h("details", { class: "card fold" }, h("summary", {}, icon("plus"), h("h2", {}, "Filter")), h("div", { class: "fold-body" }, look.element)),
     result,
     said,

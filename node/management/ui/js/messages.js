@@ -39,12 +39,13 @@ function death([last]) {
   ];
 }
 
-export function messageTable(list, { browsed = false, whole = null } = {}) {
+// messageTable lists messages. actions(message, before) returns buttons, which call before first.
+export function messageTable(list, { browsed = false, whole = null, actions = null } = {}) {
   const dead = list.some(isDeadLetter);
   const opener = (m, i) =>
     h(
       "button",
-      { type: "button", class: "text", "aria-label": `Show message ${m.sequence ?? i + 1}`, onclick: () => show(m, whole) },
+      { type: "button", class: "text", "aria-label": `Show message ${m.sequence ?? i + 1}`, onclick: () => show(m, whole, actions) },
       browsed ? m.sequence : number(i + 1),
     );
   const columns = [
@@ -57,6 +58,7 @@ export function messageTable(list, { browsed = false, whole = null } = {}) {
     !dead && [{ label: "Age", num: true, from: "m", title: "since the publisher's timestamp" }, age],
     [{ label: "Requeued", num: true, from: "l", title: "how often a consumer returned it" }, returns],
     [{ label: "Size", num: true, from: "m" }, (m) => bytes(m.payload_bytes)],
+    actions && list.some((m) => m.id) && [{ label: "Actions", class: "tight", from: "s" }, (m) => h("div", { class: "row-actions" }, actions(m))],
   ].filter(Boolean);
   return plainTable(
     "Messages",
@@ -68,7 +70,7 @@ export function messageTable(list, { browsed = false, whole = null } = {}) {
 const returns = (m) => (m.delivery_count ? number(m.delivery_count) : m.redelivered ? badge("redelivered") : h("span", { class: "zero" }, "0"));
 
 // show opens a message. whole(message) loads its complete payload.
-async function show(m, whole) {
+async function show(m, whole, actions) {
   let message = m;
   let failure = "";
   if (whole) {
@@ -80,13 +82,14 @@ async function show(m, whole) {
   }
   const { headers, ...properties } = message.properties;
   const own = isDeadLetter(message) ? Object.fromEntries(Object.entries(headers).filter(([name]) => !/^x-(first-|last-)?death/.test(name))) : headers;
-  await dialog(message.sequence ? `Message ${message.sequence}` : "Message", () =>
+  await dialog(message.sequence ? `Message ${message.sequence}` : "Message", (close) =>
     h(
       "div",
       { class: "stack" },
       failure ? h("p", { class: "note" }, `This message was loaded earlier. ${failure}`) : null,
       facts([
         message.state ? ["State", state(message.state, kinds[message.state] ?? "")] : null,
+        message.id ? ["ID in the queue", message.id] : null,
         ["Exchange", message.exchange || "(default)"],
         ["Routing key", message.routing_key || "(empty)"],
         ["Redelivered", message.redelivered ? "yes" : "no"],
@@ -98,6 +101,7 @@ async function show(m, whole) {
       h("div", {}, h("h3", {}, payloadTitle(message)), h("pre", { class: "payload", tabindex: "0" }, payloadText(message))),
       h("div", {}, h("h3", {}, "Headers"), values(own)),
       h("div", {}, h("h3", {}, "Properties"), values(properties)),
+      m.id && actions && !failure ? h("div", { class: "form-foot" }, actions(message, close)) : null,
     ),
   );
 }

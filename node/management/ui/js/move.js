@@ -4,7 +4,7 @@
 import { api } from "./api.js";
 import { names } from "./bindings.js";
 import { fill, h } from "./dom.js";
-import { filterFields, filterOf } from "./filter.js";
+import { filterFields, filterOf, searchFields } from "./filter.js";
 import { number, plural } from "./format.js";
 import { field, form, sure } from "./form.js";
 import { isDeadLetter } from "./messages.js";
@@ -69,6 +69,7 @@ export function mover(context) {
       },
       { name: "count", label: "Most messages", type: "number", min: 1, help: "Leave empty to move all that are in the queue now." },
       { name: "rate", label: "Most per second", type: "number", min: 1, help: "Leave empty for no limit." },
+      ...searchFields(),
       ...filterFields(),
     ],
     async run(v) {
