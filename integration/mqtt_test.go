@@ -37,12 +37,15 @@ func TestMQTTConformance(t *testing.T) {
 func TestMQTTWebSocket(t *testing.T) {
 	skipWithPeer(t)
 	n := sharedCluster(t, 1).node(0)
-	for name, addr := range map[string]string{"own_port": n.WebMQTT, "HTTP_port": n.HTTP} {
+	for name, url := range map[string]string{
+		"own_port": n.WebMQTT + "/", "own_port_mqtt": n.WebMQTT + "/mqtt", "HTTP_port": n.HTTP + "/ws", "HTTP_port_mqtt": n.HTTP + "/mqtt",
+	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			dial := func() (net.Conn, error) {
 				ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 				defer cancel()
-				c, _, err := websocket.Dial(ctx, "ws://"+addr+"/ws", &websocket.DialOptions{Subprotocols: []string{"mqtt"}})
+				c, _, err := websocket.Dial(ctx, "ws://"+url, &websocket.DialOptions{Subprotocols: []string{"mqtt"}})
 				if err != nil {
 					return nil, err
 				}

@@ -29,9 +29,12 @@ type target struct {
 	t *testing.T
 }
 
-func newTarget(t *testing.T) target {
+func newTarget(t *testing.T, changes ...func(*Config)) target {
 	cfg := testConfig(t.TempDir())
 	cfg.MQTTAddr, cfg.WebMQTTAddr = "127.0.0.1:0", "127.0.0.1:0"
+	for _, change := range changes {
+		change(&cfg)
+	}
 	n := target{start(t, cfg), t}
 	t.Cleanup(func() { stop(t, n.Node) })
 	n.do(&command.UserPut{Name: "ann", SetPassword: true, Hash: n.guard.RabbitHash("pw"), Algorithm: guard.SHA256})
@@ -256,7 +259,7 @@ func TestHostileMQTTProperties(t *testing.T) {
 		large += "\x26" + mqttString(name) + mqttString(strings.Repeat("x", 60_000))
 	}
 	c.exchange(publishPacket("a", large), 0x40, "\x00\x01") // more than an AMQP frame holds
-	if d := next(t, got); len(d.Headers) != 3 || d.Headers["x-headers-omitted"] != int32(1) {
+	if d := next(t, got); len(d.Headers) != 4 || d.Headers["x-headers-omitted"] != int32(1) {
 		t.Errorf("%d headers arrive, and %v are omitted", len(d.Headers), d.Headers["x-headers-omitted"])
 	}
 	long := strings.Repeat("t", 300)

@@ -130,6 +130,7 @@ func (n *Node) sessionConfig(ctx context.Context, conn net.Conn, id uint64, p cl
 		OnEvent:   n.emitter.Event,
 		Full:      n.usage.fullReason,
 		Listened:  n.listened,
+		Reserved:  n.cfg.MQTT.Reserved,
 		Taps:      n.emitter.Taps(),
 	}
 }

@@ -252,6 +252,11 @@ func (a managementAccess) Rules(user, vhost string) request.Rules {
 // Propose puts a command in the log and waits for its result. It waits for room first, as
 // sessions do: without a quorum nothing leaves the proposer again.
 func (b broker) Propose(ctx context.Context, cmd command.Command) (command.Result, error) {
+	if p, ok := cmd.(*command.Publish); ok {
+		if refusal := b.cfg.MQTT.Reserved(p.Exchange, p.Key); refusal != nil {
+			return command.Result{Err: refusal}, nil
+		}
+	}
 	return b.proposeIn(ctx, b.proposer.Lane(b.originOf(cmd)), cmd)
 }
 

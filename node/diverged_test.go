@@ -59,7 +59,7 @@ func wantDiverged(t *testing.T, n *Node, reason string) {
 	}{
 		{"/health", http.StatusServiceUnavailable, reason + "; stop the node and run 'warren reset'"},
 		{"/api/queues", http.StatusServiceUnavailable, reason},
-		{webMQTTPath, http.StatusServiceUnavailable, reason},
+		{webMQTTPaths[0], http.StatusServiceUnavailable, reason},
 		{"/metrics", http.StatusOK, "\nwarren_diverged 1\n"},
 		{"/", http.StatusOK, "<title>Warren"},
 	} {

@@ -19,8 +19,9 @@ import (
 // MQTT are the settings of MQTT that operators may change.
 type MQTT = mqtt.Settings
 
-// webMQTTPath is where HTTP servers accept MQTT over WebSockets, as RabbitMQ does.
-const webMQTTPath = "/ws"
+// webMQTTPaths are where the HTTP port accepts MQTT over WebSockets: RabbitMQ's path, and the
+// default of most clients.
+var webMQTTPaths = []string{"/ws", "/mqtt"}
 
 // listenMQTT opens the ports for MQTT without TLS.
 func (n *Node) listenMQTT() error {
@@ -65,7 +66,7 @@ func (n *Node) doWithout(addr any, err error) {
 // webMQTT is a port for MQTT over WebSockets. Pages of any host may connect, as with RabbitMQ.
 func (n *Node) webMQTT(l net.Listener, name string) clientPort {
 	h := websocket.Handler{Protocols: mqtt.Subprotocols, AnyOrigin: true}
-	return clientPort{websocket.Listen(l, n.newHTTP(nil), webMQTTPath, h), name, n.mqttClients(mqtt.WebProtocol)}
+	return clientPort{websocket.Listen(l, n.newHTTP(nil), h), name, n.mqttClients(mqtt.WebProtocol)}
 }
 
 // withWebMQTT adds MQTT over WebSockets to the HTTP port. Only pages of the same host may connect.
@@ -73,7 +74,7 @@ func (n *Node) withWebMQTT(ctx context.Context, others http.Handler) http.Handle
 	protocol := n.mqttClients(mqtt.WebProtocol)
 	mux := http.NewServeMux()
 	mux.Handle("/", others)
-	mux.Handle(webMQTTPath, n.whenOpen(func() http.Handler {
+	upgrade := n.whenOpen(func() http.Handler {
 		if !n.serves() {
 			return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 				http.Error(w, "the node does not serve clients now", http.StatusServiceUnavailable)
@@ -82,7 +83,10 @@ func (n *Node) withWebMQTT(ctx context.Context, others http.Handler) http.Handle
 		return websocket.Handler{Protocols: mqtt.Subprotocols, Serve: func(conn net.Conn) {
 			n.serveClient(ctx, conn, protocol)
 		}}
-	}))
+	})
+	for _, path := range webMQTTPaths {
+		mux.Handle(path, upgrade)
+	}
 	return mux
 }
 

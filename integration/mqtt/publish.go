@@ -243,16 +243,17 @@ var publishRows = []row{
 		c.send(c.frame(pubrel, uint16(most)))
 		c.expectID(pubcomp, uint16(most))
 	}},
-	{"a client that exceeds the server's Receive Maximum is disconnected with 0x93", "", "3.3.4-7", func(t *T) {
+	// The statement binds the client. Section 3.3.4 describes a DISCONNECT, but does not demand it.
+	{"a client that exceeds the server's Receive Maximum stays connected", "", "3.3.4-7", func(t *T) {
 		c, most := t.fill(65535)
 		if most == 65535 {
 			return // there are no more identifiers
 		}
-		c.send(c.message(qos2, uint16(most+1), t.topic("a"), "")) // Mosquitto 2.0 answers PUBREC with 0x97
-		if p := c.expect(disconnect); p.code() != 0x93 {
+		c.send(append(c.message(qos2, uint16(most+1), t.topic("a"), ""), c.frame(pubrel, uint16(1))...))
+		if p := c.expect(pubrec); p.code() >= 0x80 { // Mosquitto 2.0 answers with 0x97
 			t.Fatalf("got %v", p)
 		}
-		c.closed()
+		c.expectID(pubcomp, 1)
 	}},
 }
 

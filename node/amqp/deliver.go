@@ -115,7 +115,11 @@ func (ch *channel) countDelivery(ordinal uint64, redelivered bool, acknowledged,
 // sendContent sends a message after basic.deliver or basic.get-ok, with the properties that the
 // client sees. queue is empty for a direct reply, which the firehose does not copy.
 func (ch *channel) sendContent(queue string, m *command.Message, redelivered bool, properties []byte) {
-	if limit := max(ch.c.frameMax, usualFrameMax) - headerOverhead; len(properties) > limit {
+	limit := ch.c.frameMax - headerOverhead
+	if len(properties) > limit && !wire.AnyHeader(properties, mqttTopic) {
+		limit = max(limit, usualFrameMax-headerOverhead)
+	}
+	if len(properties) > limit {
 		properties = withoutLargestHeaders(properties, limit)
 	}
 	ch.c.out.Content(ch.Number, properties, m.Body)
@@ -126,8 +130,10 @@ func (ch *channel) sendContent(queue string, m *command.Message, redelivered boo
 
 const (
 	// usualFrameMax is what clients accept by default. Clients that agree on less mostly accept
-	// larger content headers, so they get these unchanged.
+	// larger content headers, so they get those of AMQP publishers unchanged, as from RabbitMQ.
 	usualFrameMax = 128 << 10
+	// mqttTopic is a header that every message of an MQTT client with large properties has.
+	mqttTopic = "x-mqtt-topic"
 	// headerOverhead is the size of a content header frame without its properties.
 	headerOverhead = 20
 	// headersOmitted counts the headers that a delivery lacks.

@@ -134,7 +134,6 @@ func (c *connection) reply(t mqtt.Type, id uint16, code mqtt.ReasonCode) {
 // release is PUBREL: the client may use the identifier again once the machine has forgotten it.
 func (c *connection) release(id uint16) {
 	c.call(&command.Forget{Channel: c.channel.ID(), Identifier: id}, func(*command.Result) {
-		c.complete()
 		c.reply(mqtt.PUBCOMP, id, mqtt.Success)
 	})
 }

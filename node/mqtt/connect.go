@@ -54,6 +54,7 @@ func (c *connection) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	c.reader.SetVersion(c.version)
 	c.s.Messages = c.cfg.Tallies[c.version]
 	if _, ok := m.Properties.Bytes(mqtt.AuthenticationMethod); ok {
 		return mqtt.Errorf(mqtt.BadAuthenticationMethod, "unknown authentication method")
@@ -104,7 +105,8 @@ func generatedClient() string {
 func (c *connection) login(ctx context.Context, m *mqtt.Connect) error {
 	c.vhost = c.cfg.VHost
 	socket := c.s.Socket
-	if m.HasPassword && !m.HasUser {
+	m.HasUser = len(m.User) > 0 // many devices send empty fields if they have no login
+	if len(m.Password) > 0 && !m.HasUser {
 		return mqtt.Errorf(mqtt.BadUserNameOrPassword, "a password needs a user name")
 	}
 	if !m.HasUser && socket.TLS != nil && len(socket.TLS.PeerCertificates) > 0 && c.s.External != nil {
@@ -139,9 +141,12 @@ func (c *connection) refuseLogin(err error) error {
 // open proposes to open the session, and begins the turns.
 func (c *connection) open(m *mqtt.Connect, assigned bool) error {
 	c.keepAlive, c.bridge = time.Duration(m.KeepAlive)*time.Second, m.Bridge
-	c.most, c.prefetch = math.MaxInt, uint32(c.cfg.Prefetch)
+	if limit := c.cfg.KeepAlive; limit > 0 && m.Version >= mqtt.V5 && (c.keepAlive == 0 || c.keepAlive > limit) {
+		c.keepAlive = limit
+	}
+	c.most, c.prefetch = mqtt.MaxLength, uint32(c.cfg.Prefetch)
 	if n, ok := m.Properties.Number(mqtt.MaximumPacketSize); ok {
-		c.most = int(n)
+		c.most = int(min(n, mqtt.MaxLength))
 	}
 	if n, ok := m.Properties.Number(mqtt.ReceiveMaximum); ok {
 		c.prefetch = min(c.prefetch, n)
@@ -176,6 +181,9 @@ func (c *connection) open(m *mqtt.Connect, assigned bool) error {
 	ack := &mqtt.Connack{}
 	if m.Version >= mqtt.V5 {
 		ack.Properties = c.connackProperties(asked, assigned)
+	}
+	if seconds := uint32(c.keepAlive / time.Second); seconds != uint32(m.KeepAlive) {
+		ack.Properties = ack.Properties.AppendNumber(mqtt.ServerKeepAlive, seconds)
 	}
 	c.turn.Lock()
 	defer c.turn.Unlock()
@@ -248,7 +256,11 @@ func (c *connection) will(w *mqtt.Will) (publish []byte, delay uint64) {
 	defer func() { scratches.Put(c.scratch); c.scratch = nil }()
 	m := &mqtt.Publish{QoS: w.QoS, Retain: w.Retain, Topic: w.Topic, Properties: w.Properties, Payload: w.Payload}
 	cmd := c.command(m)
-	if err := c.s.Permissions.Check(cmd); err != nil {
+	err := c.s.Permissions.Check(cmd)
+	if err == nil && !c.isOwnState(w.Topic) {
+		err = c.s.Reserved(cmd.Exchange, cmd.Key)
+	}
+	if err != nil {
 		c.log.Warn("will dropped", "topic", string(w.Topic), "error", err.Text)
 		return nil, 0
 	}

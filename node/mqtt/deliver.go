@@ -62,6 +62,9 @@ func (c *connection) send(k *consumer, n *session.Notice, again bool) (awaits bo
 	r := c.parse(n.Message, n.Expires)
 	m := mqtt.Publish{Topic: r.topic, Dup: again, Retain: r.retained, Properties: r.properties}
 	matches := mqtt.IsTopic(r.topic) && c.match(k, &r, &m)
+	if isStatistic(r.topic) || !r.subscribed && !c.mayRead(k.queue, n.Message, &r) {
+		return false
+	}
 	if qos := c.sentQoS[n.Ordinal]; qos > 0 {
 		m.QoS = qos
 	} else if !matches || !again && c.stale(&r) {
@@ -128,7 +131,7 @@ func (c *connection) match(k *consumer, r *received, m *mqtt.Publish) bool {
 	found, excluded := false, r.retained || r.exact || r.topic[0] == '$'
 	ids := c.scratch.ids[:0]
 	take := func(s *subscription) {
-		found = true
+		found, r.subscribed = true, true
 		m.QoS = max(m.QoS, s.QoS)
 		m.Retain = m.Retain || r.retain && s.RetainAsPublished
 		if s.identifier != 0 {

@@ -60,7 +60,7 @@ func (c *connection) force(code mqtt.ReasonCode, text string) {
 func (c *connection) close(code mqtt.ReasonCode, text string) {
 	switch {
 	case c.state == stateOpening:
-		c.connack(&mqtt.Connack{Code: code})
+		c.connack(&mqtt.Connack{Code: code, Properties: c.reason(text, 0)})
 	case c.version >= mqtt.V5:
 		m := mqtt.Disconnect{Code: code, Properties: mqtt.Properties(nil).AppendString(mqtt.ReasonString, text)}
 		if len(text) > maxReason || len(text)+16 > c.most {

@@ -37,6 +37,7 @@ type Settings struct {
 	MaxExpiry        time.Duration // how long a session may outlive its connection; below 0: forever
 	TopicAliasMax    int           // topic aliases of a client; below 0: none
 	Prefetch         int           // messages that a client may have unacknowledged
+	KeepAlive        time.Duration // longest keep-alive of a 5.0 client, in whole seconds; 0: no limit
 
 	// AnonymousUser and AnonymousPass log in a client without a user name. Without a user it is
 	// refused.

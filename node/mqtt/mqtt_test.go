@@ -113,33 +113,27 @@ func TestHeadersOfAMQP(t *testing.T) {
 	for v := range c.parse(&command.Message{Key: []byte("k"), Properties: list}, 0).properties.All() {
 		got = append(got, string(v.Name)+"="+string(v.Value))
 	}
-	if want := []string{"s=text", "i=-7", "b=true", "n="}; !slices.Equal(got, want) {
+	if want := []string{"s=text", "i=-7", "b=true", "n=", "bad=%FF"}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
 
-// TestInvalidStrings wants clients to get a message without the strings that MQTT does not allow:
+// TestInvalidStrings checks that clients get no string that MQTT forbids or advises against:
 // otherwise they disconnect, and get it again when they return. No property comes twice.
 func TestInvalidStrings(t *testing.T) {
 	long := strings.Repeat("l", 65536)
-	for _, bad := range []string{"a\x00", "\xff\xfe", long, "\xed\xa0\x80"} {
+	for bad, escaped := range map[string]string{"a\x00": "a%00", "\xff\xfe": "%FF%FE", "ü\n": "ü%0A", "\xed\xa0\x80": "%ED%A0%80"} {
 		list := wire.AppendProperties(nil, &wire.Properties{
-			Present: wire.FlagHeaders | wire.FlagContentType, ContentType: bad[:min(len(bad), maxShort)], Headers: wire.Table{
-				{Name: "name", Value: bad}, {Name: bad[:min(len(bad), maxShort)], Value: long}, {Name: headerContentType, Value: bad},
+			Present: wire.FlagHeaders | wire.FlagContentType, ContentType: bad, Headers: wire.Table{
+				{Name: bad, Value: bad}, {Name: "long", Value: long}, {Name: headerContentType, Value: "again"},
 				{Name: headerResponseTopic, Value: bad}, {Name: headerResponseTopic, Value: "a.*"}, {Name: headerResponseTopic, Value: ""},
-				{Name: headerCorrelation, Value: long}, {Name: headerPayloadFormat, Value: int32(7)}, {Name: "good", Value: "v"},
-				{Name: headerContentType, Value: "text"}, {Name: headerContentType, Value: "again"}, {Name: headerContentType, Value: int32(1)},
+				{Name: headerCorrelation, Value: long}, {Name: headerPayloadFormat, Value: int32(7)},
 			},
 		})
 		got := testConnection(t).parse(&command.Message{Key: []byte("k"), Properties: list}, 0).properties
-		want := mqtt.Properties(nil)
-		if bad == long {
-			want = want.AppendString(mqtt.ContentType, long[:maxShort]).AppendUser([]byte("good"), []byte("v"))
-		} else {
-			want = want.AppendUser([]byte("good"), []byte("v")).AppendString(mqtt.ContentType, "text")
-		}
+		want := mqtt.Properties(nil).AppendString(mqtt.ContentType, escaped).AppendUser([]byte(escaped), []byte(escaped))
 		if !bytes.Equal(got, want) {
-			t.Errorf("%.10q: got %.80q, want %.80q", bad, got, want)
+			t.Errorf("%q: got %.80q, want %.80q", bad, got, want)
 		}
 	}
 }

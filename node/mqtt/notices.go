@@ -131,8 +131,10 @@ func (c *connection) handleRequests(r session.Requests) {
 	}
 	if r.CheckUser && c.s.Permissions.UserDeleted() {
 		c.force(mqtt.NotAuthorized, "user '"+c.user+"' was deleted")
-	} else if r.CheckUser {
-		c.checkSubscriptions()
+	} else if r.CheckUser && !c.s.Permissions.Enter() { // the session keeps its subscriptions
+		c.force(mqtt.NotAuthorized, "user '"+c.user+"' has lost access to vhost '"+c.vhost+"'")
+	} else if r.CheckUser && c.state == stateRunning {
+		c.dropForbidden()
 	}
 	if r.Count && !c.counted && c.state < stateLeaving {
 		c.counted, c.known = true, true

@@ -15,12 +15,12 @@ import (
 // (https://www.rabbitmq.com/docs/mqtt#protocol-interoperability). These headers say what AMQP has
 // no word for, and only messages that need them have them.
 const (
-	headerTopic         = "x-mqtt-topic"          // if the key does not tell it, and with headerClient
+	headerTopic         = "x-mqtt-topic"          // see isUnusual; also with headerClient
 	headerQoS           = "x-mqtt-publish-qos"    // only 2: the delivery mode tells 0 and 1
 	headerRetain        = "x-mqtt-retain"         // as published
 	headerRetained      = "x-mqtt-retained"       // sequence of a message for a new subscription
 	headerClient        = "x-mqtt-client-id"      // of the publisher, if it has a subscription with No Local
-	headerPayloadFormat = "x-mqtt-payload-format" // 1: text
+	headerPayloadFormat = "x-mqtt-payload-format" // 0: bytes, 1: text
 	headerContentType   = "x-mqtt-content-type"   // if it is too long for AMQP
 	headerExpiry        = "x-mqtt-extra-expiry"   // seconds that AMQP's expiration cannot hold
 	headerUser          = "x-mqtt-user-property"  // array of names and values, if headers cannot say all
@@ -55,13 +55,16 @@ func (c *connection) appendList(dst []byte, m *mqtt.Publish, exact []byte) []byt
 		mode = 2
 	}
 	noLocal := c.noLocal > 0
-	if len(m.Properties) == 0 && m.QoS < 2 && !m.Retain && exact == nil && !noLocal {
+	withTopic := exact != nil || noLocal || isUnusual(m)
+	if len(m.Properties) == 0 && m.QoS < 2 && !m.Retain && !withTopic {
 		return append(dst, byte(wire.FlagDeliveryMode>>8), byte(wire.FlagDeliveryMode&0xff), mode)
 	}
 	p := wire.Properties{Present: wire.FlagDeliveryMode, DeliveryMode: mode}
 	header := func(name string, value any) { p.Headers = append(p.Headers, wire.Field{Name: name, Value: value}) }
 	if exact != nil {
 		header(command.HeaderBCC, wire.Array{string(exact)})
+	}
+	if withTopic {
 		header(headerTopic, string(m.Topic))
 	}
 	if m.QoS == 2 {
@@ -71,9 +74,6 @@ func (c *connection) appendList(dst []byte, m *mqtt.Publish, exact []byte) []byt
 		header(headerRetain, true)
 	}
 	if noLocal {
-		if exact == nil {
-			header(headerTopic, string(m.Topic))
-		}
 		header(headerClient, c.client)
 	}
 	var names map[string]bool // of user properties
@@ -81,9 +81,7 @@ func (c *connection) appendList(dst []byte, m *mqtt.Publish, exact []byte) []byt
 	for v := range m.Properties.All() {
 		switch v.ID {
 		case mqtt.PayloadFormat:
-			if v.Number == 1 {
-				header(headerPayloadFormat, uint8(1))
-			}
+			header(headerPayloadFormat, uint8(v.Number))
 		case mqtt.MessageExpiry:
 			ms := int64(v.Number) * 1000
 			if extra := ms - command.MaxExpiration; extra > 0 {
@@ -134,6 +132,24 @@ func (c *connection) appendList(dst []byte, m *mqtt.Publish, exact []byte) []byt
 	return wire.AppendProperties(dst, &p)
 }
 
+// smallProperties is the size up to which properties fit into AMQP's smallest frame as headers.
+const smallProperties = 512
+
+// isUnusual reports whether a message needs headerTopic although its key is exact. The header holds
+// a topic that AMQP truncates. It also shows that an MQTT client has published the message: so parse
+// escapes nothing, and AMQP consumers get it within their frame-max.
+func isUnusual(m *mqtt.Publish) bool {
+	if len(m.Topic) > maxShort || len(m.Properties) > smallProperties || !isPrintable(m.Topic) {
+		return true
+	}
+	for v := range m.Properties.All() {
+		if v.ID != mqtt.CorrelationData && !(isPrintable(v.Name) && isPrintable(v.Value)) {
+			return true
+		}
+	}
+	return false
+}
+
 // userProperties returns the names and values of all user properties in their order.
 func userProperties(p mqtt.Properties) (all wire.Array) {
 	for v := range p.All() {
@@ -150,7 +166,8 @@ type received struct {
 	qos        uint8  // as published
 	retain     bool   // as published
 	retained   bool   // it is for a new subscription
-	exact      bool   // headers tell the topic, because the key does not
+	exact      bool   // headers tell the topic
+	subscribed bool   // a subscription matches; see match
 	sequence   uint64 // then; see fsm.RetainedMessage
 	client     string // publisher; see headerClient
 	properties mqtt.Properties
@@ -163,7 +180,7 @@ const plain = wire.FlagDeliveryMode
 // epoch, or never with 0. Topic and properties are valid during the turn.
 func (c *connection) parse(m *command.Message, expires int64) received {
 	r := received{}
-	c.scratch.topic = appendKey(c.scratch.topic[:0], m.Key)
+	c.scratch.topic = appendTopic(c.scratch.topic[:0], m.Key)
 	r.topic = c.scratch.topic
 	if wire.DeliveryMode(m.Properties) == 2 {
 		r.qos = 1
@@ -176,8 +193,17 @@ func (c *connection) parse(m *command.Message, expires int64) received {
 		return r // the machine accepts no such message
 	}
 	to := c.scratch.properties[:0]
-	if v, _ := p.Headers.Get(headerPayloadFormat); isNumber(v, 1) {
-		to = to.AppendNumber(mqtt.PayloadFormat, 1)
+	known := c.readTopic(&r, m, p.Headers)
+	r.exact = known
+	valid := func(text string) []byte { // MQTT clients get each other's strings unchanged
+		if b := []byte(text); known || isPrintable(b) {
+			return b
+		}
+		return appendEscaped(nil, []byte(text), "")
+	}
+	format, _ := p.Headers.Get(headerPayloadFormat)
+	if n, ok := wire.Int(format); ok && (n == 0 || n == 1) {
+		to = to.AppendNumber(mqtt.PayloadFormat, uint32(n))
 	}
 	if ms, err := strconv.ParseInt(p.Expiration, 10, 64); err == nil {
 		v, _ := p.Headers.Get(headerExpiry)
@@ -185,18 +211,16 @@ func (c *connection) parse(m *command.Message, expires int64) received {
 		to = to.AppendNumber(mqtt.MessageExpiry, leftSeconds(ms, expires, c.s.ClusterTime(), extra))
 	}
 	if p.Present&wire.FlagContentType != 0 {
-		to = to.AppendString(mqtt.ContentType, p.ContentType)
+		to = to.AppendBytes(mqtt.ContentType, valid(p.ContentType))
 	}
 	if p.Present&wire.FlagCorrelationID != 0 {
 		to = to.AppendString(mqtt.CorrelationData, p.CorrelationID)
 	}
-	once := func(id mqtt.PropertyID, text string) { // an AMQP client may give a property and its header
+	once := func(id mqtt.PropertyID, value []byte) { // an AMQP client may give a property and its header
 		if _, ok := to.Bytes(id); !ok {
-			to = to.AppendString(id, text)
+			to = to.AppendBytes(id, value)
 		}
 	}
-	known := c.readTopic(&r, m, p.Headers)
-	r.exact = known
 	v, _ := p.Headers.Get(headerUser)
 	users, _ := v.(wire.Array)
 	repeated := namesOf(users)
@@ -222,24 +246,26 @@ func (c *connection) parse(m *command.Message, expires int64) received {
 			for pair := range slices.Chunk(users, 2) {
 				name, _ := pair[0].(string)
 				value, _ := pair[len(pair)-1].(string)
-				to = to.AppendUser([]byte(name), []byte(value))
+				to = to.AppendUser(valid(name), valid(value))
 			}
 			users = nil // once, however many headers have this name
 		case headerContentType:
 			if isText {
-				once(mqtt.ContentType, text)
+				once(mqtt.ContentType, valid(text))
 			}
 		case headerResponseTopic:
-			if isText {
-				once(mqtt.ResponseTopic, string(appendKey(nil, text)))
+			if topic := appendKey(nil, text); known || isPrintable(topic) { // an escaped one would misdirect the reply
+				once(mqtt.ResponseTopic, topic)
 			}
 		case headerCorrelation:
-			if isText {
-				once(mqtt.CorrelationData, text)
+			if b, ok := f.Value.([]byte); ok { // some clients turn a binary string into a byte array
+				once(mqtt.CorrelationData, b)
+			} else if isText {
+				once(mqtt.CorrelationData, []byte(text))
 			}
 		default:
 			if text, ok := userValue(f.Value); ok && !repeated[f.Name] {
-				to = to.AppendUser([]byte(f.Name), []byte(text))
+				to = to.AppendUser(valid(f.Name), valid(text))
 			}
 		}
 	}
@@ -266,7 +292,7 @@ func namesOf(users wire.Array) map[string]bool {
 func (c *connection) readTopic(r *received, m *command.Message, headers wire.Table) bool {
 	v, _ := headers.Get(headerTopic)
 	topic, ok := v.(string)
-	if !ok || string(m.Key) != string(appendRabbitKey(nil, topic)) && !c.isForClient(m) {
+	if !ok || !mqtt.IsTopic([]byte(topic)) || string(m.Key) != string(appendRabbitKey(nil, topic)) && !c.isForClient(m) {
 		return false
 	}
 	c.scratch.topic = append(c.scratch.topic[:0], topic...)

@@ -15,7 +15,6 @@ type publishes struct {
 	outcomes uint64
 	open     []published
 	done     int // of open
-	underway int // messages with QoS 1 or 2 whose exchange of packets is not complete
 
 	timed uint64    // the publish that is being timed; 0: none
 	since time.Time // when it came
@@ -26,7 +25,8 @@ type published struct {
 	qos uint8
 }
 
-// publish is PUBLISH from the client.
+// publish is PUBLISH from the client. Some libraries ignore Receive Maximum, so only session.Flow
+// limits a burst: it stops reading until outcomes arrive. They need no further packet of the client.
 func (c *connection) publish(p mqtt.Packet) error {
 	var m mqtt.Publish
 	if err := m.Parse(p, c.version); err != nil {
@@ -37,11 +37,6 @@ func (c *connection) publish(p mqtt.Packet) error {
 			return err
 		}
 	}
-	if m.QoS > 0 {
-		if c.underway++; c.underway > c.cfg.Prefetch && c.version >= mqtt.V5 {
-			return mqtt.Errorf(mqtt.ReceiveMaximumExceeded, "more than %d messages at once", c.cfg.Prefetch)
-		}
-	}
 	if len(m.Payload) > c.cfg.MaxMessageSize {
 		err := mqtt.Errorf(mqtt.PacketTooLarge, "a message of %d bytes, the limit is %d", len(m.Payload), c.cfg.MaxMessageSize)
 		return c.refusePublish(&m, mqtt.QuotaExceeded, err)
@@ -50,7 +45,7 @@ func (c *connection) publish(p mqtt.Packet) error {
 		return c.refusePublish(&m, mqtt.TopicNameInvalid, err)
 	}
 	cmd := c.command(&m)
-	if err := c.mayPublish(cmd); err != nil {
+	if err := c.mayPublish(cmd, m.Topic); err != nil {
 		return c.refusePublish(&m, mqtt.NotAuthorized, mqtt.Errorf(mqtt.NotAuthorized, "%s", err.Text))
 	}
 	c.channel.CountPublish(len(m.Payload))
@@ -93,7 +88,10 @@ func (c *connection) command(m *mqtt.Publish) *command.Publish {
 	return &t.publish
 }
 
-func (c *connection) mayPublish(cmd *command.Publish) *command.Error {
+func (c *connection) mayPublish(cmd *command.Publish, topic []byte) *command.Error {
+	if c.isOwnState(topic) {
+		return c.s.Permissions.Check(cmd)
+	}
 	return c.channel.MayPublish(cmd.Exchange, cmd.Key)
 }
 
@@ -132,17 +130,10 @@ func (c *connection) publishAck(p published, code mqtt.ReasonCode, why string) {
 	case 2:
 		m.Type = mqtt.PUBREC
 	}
-	if p.qos == 1 || code >= mqtt.UnspecifiedError {
-		c.complete()
-	}
 	c.channel.Count(session.CountConfirmed, 1)
 	w := c.out.writer()
 	w.Set(m.Append(w.Buf(), c.version))
 }
-
-// complete ends the exchange of packets for a message of the client. This connection has not
-// counted an exchange that an earlier one began.
-func (c *connection) complete() { c.underway = max(0, c.underway-1) }
 
 // next removes the oldest message without an outcome.
 func (p *publishes) next() published {

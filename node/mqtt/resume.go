@@ -21,7 +21,7 @@ type resumption struct {
 const slice = 64
 
 // resumeSession restores what the machine has kept of the session; nil: it is new. It returns why
-// the client may not have it: another user may have begun it, or the vhost's share is used up.
+// the client may not have it: the vhost's share is used up.
 func (c *connection) resumeSession(s *command.ConnState) *command.Error {
 	if s == nil {
 		return nil
@@ -39,14 +39,12 @@ func (c *connection) resumeSession(s *command.ConnState) *command.Error {
 			c.consumers = append(c.consumers, &consumer{tag: k.Tag, queue: k.Queue})
 			c.s.AddConsumers(1)
 			for _, s := range c.resumed(k.Tag, k.Queue) {
-				if refusal := c.maySubscribe(s); refusal != nil {
-					return refusal
-				}
 				c.replace(nil, s)
 			}
 		}
 		c.limitUnsettled()
 		c.restoreProgress(s.Progress)
+		c.dropForbidden()
 		c.resuming = true
 	}
 	return nil

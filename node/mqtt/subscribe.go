@@ -230,15 +230,29 @@ func (c *connection) maySubscribe(s *subscription) *command.Error {
 	return nil
 }
 
-// checkSubscriptions disconnects a client with a subscription whose permission was revoked.
-func (c *connection) checkSubscriptions() {
+// dropForbidden ends the subscriptions that the user's permissions no longer allow.
+func (c *connection) dropForbidden() {
 	defer c.s.Permissions.Trim()
-	for _, s := range c.subscribed {
+	dropped := 0
+	for _, s := range slices.Clone(c.subscribed) {
 		if refusal := c.maySubscribe(s); refusal != nil {
-			c.force(mqtt.NotAuthorized, refusal.Text)
-			return
+			c.log.Warn("subscription dropped: the user's permissions no longer allow it", "filter", s.name, "error", refusal.Text)
+			c.remove(s, func() {})
+			dropped++
+			yieldAt(dropped)
 		}
 	}
+}
+
+// mayRead reports whether the user may read a message that none of its subscriptions matches. The
+// message may be left over from a dropped subscription, or from another user's session.
+func (c *connection) mayRead(queue string, m *command.Message, r *received) bool {
+	p := &c.s.Permissions
+	if m.Exchange == "" && !r.retained { // an AMQP client has sent it to the queue
+		return p.Check(&command.Consume{Queue: queue}) == nil
+	}
+	b := command.Binding{Source: c.cfg.Exchange, Destination: queue, Key: string(appendRabbitKey(nil, r.topic))}
+	return p.Check(&command.Consume{Queue: queue}) == nil && p.Check(&command.Bind{Binding: b}) == nil
 }
 
 // add subscribes, and calls done when that is in the log or has failed. Then the client has no

@@ -139,9 +139,12 @@ type writable struct {
 	exchange string
 }
 
-// MayPublish returns the refusal of a publish, or nil. It costs two comparisons if the last publish
-// had the same exchange, and this has no topic permissions.
+// MayPublish returns the refusal of a publish, or nil. It costs a few comparisons if the last
+// publish had the same exchange, and this has no topic permissions.
 func (ch *Channel) MayPublish(exchange, key []byte) *command.Error {
+	if err := ch.Session.Reserved(exchange, key); err != nil {
+		return err
+	}
 	p := &ch.Session.Permissions
 	if p.from == nil || ch.writable.version == p.from.Version() && ch.writable.exchange == string(exchange) {
 		return nil

@@ -65,6 +65,8 @@ type Config struct {
 	External func(state tls.ConnectionState, remote net.Addr) (user string, err error)
 	// Access says what users may do. Without it they may do everything.
 	Access Access
+	// Reserved returns the refusal of a routing key with which no user may publish, or nil.
+	Reserved func(exchange, key []byte) *command.Error
 	// HasVHost reports whether a vhost exists.
 	HasVHost func(ctx context.Context, name string) bool
 	// Admit is asked before a client enters a vhost. A *command.Error refuses the client; any other
@@ -119,6 +121,9 @@ func (c Config) withDefaults() Config {
 	SetDefault(&c.Behind, &notBehind)
 	if c.ClusterTime == nil {
 		c.ClusterTime = time.Now
+	}
+	if c.Reserved == nil {
+		c.Reserved = func(_, _ []byte) *command.Error { return nil }
 	}
 	if c.Full == nil {
 		c.Full = func(string, bool) string { return "" }

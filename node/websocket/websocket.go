@@ -72,9 +72,9 @@ type Listener struct {
 	close        sync.Once
 }
 
-// Listen serves HTTP on a listener: WebSockets at one path, and nothing else. It sets Serve of h
+// Listen serves HTTP on a listener: WebSockets at any path, and nothing else. It sets Serve of h
 // and Handler of the server.
-func Listen(below net.Listener, server *http.Server, path string, h Handler) *Listener {
+func Listen(below net.Listener, server *http.Server, h Handler) *Listener {
 	l := &Listener{Listener: below, server: server, conns: make(chan net.Conn), closed: make(chan struct{})}
 	h.Serve = func(c net.Conn) {
 		select {
@@ -83,9 +83,7 @@ func Listen(below net.Listener, server *http.Server, path string, h Handler) *Li
 			_ = c.Close() // there is no session that could report an error
 		}
 	}
-	mux := http.NewServeMux()
-	mux.Handle(path, h)
-	server.Handler = mux
+	server.Handler = h
 	go func() {
 		_ = server.Serve(below) // ends when below is closed, and reports other errors to its log
 		l.end()

@@ -155,17 +155,14 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// A listener accepts WebSockets at its path until it is closed, and those go on.
+// A listener accepts WebSockets until it is closed, and those go on.
 func TestListener(t *testing.T) {
 	below, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := Listen(below, new(http.Server), "/ws", Handler{Protocols: []string{"mqtt"}})
+	l := Listen(below, new(http.Server), Handler{Protocols: []string{"mqtt"}})
 	url := "http://" + l.Addr().String()
-	if _, response, err := dial(t, url+"/other", websocket.DialOptions{}); err == nil || response.StatusCode != http.StatusNotFound {
-		t.Errorf("another path: %v, %v", response, err)
-	}
 	accepted := make(chan net.Conn)
 	go func() {
 		c, err := l.Accept()

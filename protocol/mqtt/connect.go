@@ -58,6 +58,11 @@ func ParseConnect(p Packet) (m Connect, err error) {
 		return m, protocolError("unknown protocol %.20q", name)
 	}
 	flags := c.uint8()
+	if m.Version == V31 { // it does not use the lowest bit, nor those of a missing will
+		if flags &^= 1; flags&flagWill == 0 {
+			flags &^= 3<<3 | flagWillRetain
+		}
+	}
 	m.Clean = flags&flagClean != 0
 	m.KeepAlive = c.uint16()
 	m.Properties = c.properties(m.Version, CONNECT)
@@ -81,11 +86,12 @@ func ParseConnect(p Packet) (m Connect, err error) {
 			c.err = checkResponseTopic(m.Will.Properties)
 		}
 	}
-	m.HasUser, m.HasPassword = flags&flagUser != 0, flags&flagPassword != 0
-	if m.HasUser {
+	// In 3.1, the length of the packet takes precedence over the flags.
+	has := func(flag uint8) bool { return flags&flag != 0 && (m.Version != V31 || len(c.b) > 0) }
+	if m.HasUser = has(flagUser); m.HasUser {
 		m.User = c.text()
 	}
-	if m.HasPassword {
+	if m.HasPassword = has(flagPassword); m.HasPassword {
 		m.Password = c.bytes()
 	}
 	if err := c.end(); err != nil {
@@ -152,7 +158,7 @@ var returnCodes = map[ReasonCode]ReasonCode{
 // Before 5.0, every code without an equivalent is "not authorized".
 func (m *Connack) Append(dst []byte, v Version) []byte {
 	present := byte(0)
-	if m.Present {
+	if m.Present && v != V31 { // there the byte is reserved
 		present = 1
 	}
 	code := m.Code

@@ -22,6 +22,8 @@ func (m *Publish) Parse(p Packet, v Version) error {
 	*m = Publish{Dup: p.Flags&8 != 0, QoS: p.Flags >> 1 & 3, Retain: p.Flags&1 != 0, Topic: c.text()}
 	if m.QoS > 0 {
 		m.ID = c.uint16()
+	} else if v == V31 {
+		m.Dup = false // 3.1 does not forbid it
 	}
 	m.Properties = c.properties(v, PUBLISH)
 	m.Payload = c.b

@@ -12,8 +12,9 @@ const minReadBuffer = 512
 // A Reader reads control packets. It is not safe for concurrent use.
 type Reader struct {
 	buffer.Reader
-	most int   // bytes of a packet
-	lost error // the stream cannot be followed any more: every further read fails
+	most    int     // bytes of a packet
+	version Version // 0 until SetVersion
+	lost    error   // the stream cannot be followed any more: every further read fails
 }
 
 // NewReader returns a Reader of r for packets of at most so many bytes, headers included.
@@ -23,6 +24,9 @@ func NewReader(r io.Reader, most int) *Reader {
 
 // SetMost sets the size of the largest packet that is accepted.
 func (r *Reader) SetMost(n int) { r.most = n }
+
+// SetVersion sets the version of the packets that follow CONNECT.
+func (r *Reader) SetVersion(v Version) { r.version = v }
 
 // ReadPacket returns the next packet. It is valid until the next call of ReadPacket or Fill.
 //
@@ -70,7 +74,7 @@ func (r *Reader) Peek() (p Packet, size int, err error) {
 		return p, 0, nil // ConnectVersion needs more
 	case 1+header+n > r.most:
 		err = Errorf(PacketTooLarge, "a %s packet of %d bytes, the limit is %d", p.Type, 1+header+n, r.most)
-	default:
+	case r.version != V31: // 3.1 sets DUP on any repeated packet, and ignores unused flags
 		err = p.checkFlags()
 	}
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"unicode/utf8"
 )
 
 // maxShort is the greatest length of a short string, in bytes.
@@ -36,10 +37,15 @@ func AppendArray(dst []byte, a Array) []byte {
 	return putLength(dst, at)
 }
 
-// AppendShortString appends one length byte and s, cut to 255 bytes.
+// AppendShortString appends one length byte and s, cut to 255 bytes. It does not cut inside a
+// character, because clients fail on a name that is not UTF-8.
 func AppendShortString[S ~string | ~[]byte](dst []byte, s S) []byte {
 	if len(s) > maxShort {
-		s = s[:maxShort]
+		end := maxShort
+		for end > maxShort-utf8.UTFMax+1 && !utf8.RuneStart(s[end]) {
+			end--
+		}
+		s = s[:end]
 	}
 	dst = append(dst, byte(len(s)))
 	return append(dst, s...)

@@ -106,6 +106,7 @@ type MQTT struct {
 	Prefetch      int           // messages
 	MaxExpiry     time.Duration // 0: no limit
 	TopicAliasMax int           // aliases; 0: none
+	KeepAlive     time.Duration // 0: no limit
 
 	AllowAnonymous bool
 }

@@ -46,7 +46,7 @@ var table = []*Setting{
 	},
 	{
 		Flag: "web-mqtt-addr", Arg: "[HOST]:PORT", Default: ":15675", Group: groupListen,
-		Meaning: "address for MQTT over WebSockets, at the path /ws; empty: only at http-addr",
+		Meaning: "address for MQTT over WebSockets, at any path; empty: only at http-addr",
 		set:     optionalListener(func(v *Values) *string { return &v.WebMQTTAddr }),
 	},
 	{
@@ -303,6 +303,11 @@ var table = []*Setting{
 		Flag: "mqtt-max-session-expiry", Arg: "DURATION", Default: "24h", Group: groupMQTT,
 		Meaning: "how long the session of an MQTT client may outlive its connection, in whole seconds; 0: forever",
 		set:     wholeSeconds(func(v *Values) *durationField { return &v.MQTT.MaxExpiry }, 0, hours(1<<20)),
+	},
+	{
+		Flag: "mqtt-server-keep-alive", Arg: "DURATION", Default: "0", Group: groupMQTT,
+		Meaning: "longest keep-alive of an MQTT 5.0 client, in whole seconds; also replaces a client's 0; 0: clients choose",
+		set:     wholeSeconds(func(v *Values) *durationField { return &v.MQTT.KeepAlive }, 0, hours(18)),
 	},
 	{
 		Flag: "mqtt-topic-alias-max", Arg: "N", Default: "16", Group: groupMQTT,
