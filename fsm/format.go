@@ -10,8 +10,9 @@ length.
     closing:   count; numbers of removed epochs that still have connections
     vhosts:    count; name, topology (see topology/snapshot.go), per exchange: ids of its policies, 0, and
                log index if it is not durable; count; queues, oldest first (then those of delayed messages, histories and retained messages): id, declaration, log index, owner's epoch
-               and connection, ids of its policies, default timeout, flags, active consumer if any, next sequence of each lane, counted
-               from its base, 11 counters
+               and connection, ids of its policies, default timeout, flags, active consumer if any, per lane: next sequence, counted
+               from its base; distance back to its newest arrival mark, its time, count; older marks, the newest first:
+               distance in sequences and in milliseconds; then 11 counters
     per epoch, and for the sessions of clients that are away:
                count; connections: number, vhost, exclusive queues' ids,
                count; channels: number, prefetch, last ordinal, whether it has no timeouts,
@@ -24,7 +25,8 @@ length.
                          count; parts: distance to the one before, slots, messages; at the end 0
     per queue, messages: distance to the one before, delivered before, first size (once in a
                          chunk), exchange, key, properties, body; at the end 0
-    per stream, instead of these two: offset of the first message, and of the first that came with the
+    per stream, instead of these two: count; stored offsets: name, offset (zigzag), time; then the
+                         offset of the first message, and of the first that came with the
                          newest entry; runs: messages, their bytes, bytes of their bodies, time of the
                          first, milliseconds to the last, flags, count; digests of filter values; then, at
                          the end of all 0

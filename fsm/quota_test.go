@@ -101,6 +101,12 @@ func TestCountedMemory(t *testing.T) {
 		{"parameter", func(i int) commands {
 			return commands{&command.ParameterPut{VHost: "/", Component: "c", Name: name(i), Value: "1"}}
 		}},
+		{"stored offset", func(i int) commands {
+			return commands{
+				&command.QueueDeclare{VHost: "/", Name: "s", Durable: true, Args: wire.Table{{Name: "x-queue-type", Value: "stream"}}},
+				&command.OffsetStore{VHost: "/", Stream: "s", Name: name(i)},
+			}
+		}},
 		{"cache value", func(i int) commands {
 			return commands{publish("", "window", headers("x-deduplication-header", name(i))), &command.QueuePurge{VHost: "/", Name: "window"}}
 		}},

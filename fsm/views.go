@@ -28,6 +28,7 @@ type (
 	Seen            = vhost.Seen
 	BrowseWindow    = queue.Window
 	BrowsedMessage  = queue.Browsed
+	StoredOffset    = queue.StoredOffset
 	RetainedMessage = queue.RetainedMessage
 	RetainedEntry   = queue.RetainedEntry
 	StreamInfo      = queue.StreamInfo
@@ -131,6 +132,16 @@ func (m *Machine) Stream(vhost, name string) (StreamInfo, bool) { return m.in(vh
 // vhost.VHost.ReadStream.
 func (m *Machine) ReadStream(vhost, name string, q *StreamQuery) (part *StreamPart, ok bool) {
 	return m.in(vhost).ReadStream(name, q)
+}
+
+// StoredOffset returns a stored offset of a stream; false if either does not exist.
+func (m *Machine) StoredOffset(vhost, stream, name string) (StoredOffset, bool) {
+	return m.in(vhost).StoredOffset(stream, name)
+}
+
+// StoredOffsets lists stored offsets of a stream: see vhost.VHost.StoredOffsets.
+func (m *Machine) StoredOffsets(vhost, stream, from string, count int) []StoredOffset {
+	return m.in(vhost).StoredOffsets(stream, from, count)
 }
 
 // Delayed returns delayed messages: see vhost.VHost.Delayed.

@@ -67,7 +67,7 @@ var allowedImports = map[string][]string{
 	"node/websocket":            {},
 	"node/image":                {},
 	"node/observe":              {"fsm", "fsm/command", "fsm/topology", "node/session", "node/status", "protocol/wire"},
-	"node/leader":               {"cluster", "fsm", "fsm/command", "node/shovel", "node/status"},
+	"node/leader":               {"cluster", "fsm", "fsm/command", "node/shovel", "node/status", "node/streams"},
 	"node/calls":                {"cluster"},
 	"node/datadir":              {"cluster", "cluster/vfs", "fsm", "fsm/command", "node/image", "node/msgstore", "node/replica"},
 	"node/proposer":             {"fsm", "fsm/command"},

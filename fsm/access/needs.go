@@ -100,6 +100,10 @@ func Needs(dst []Need, cmd command.Command) []Need {
 		dst = append(dst, queue(Configure, c.Name))
 	case *command.QueuePurge:
 		dst = append(dst, queue(Read, c.Name))
+	case *command.OffsetStore:
+		dst = append(dst, queue(Read, c.Stream))
+	case *command.OffsetDelete:
+		dst = append(dst, queue(Read, c.Stream))
 	case *command.Consume:
 		dst = append(dst, queue(Read, c.Queue))
 	case *command.Get:

@@ -258,6 +258,8 @@ var makers = [...]func() Command{
 	KindPolicyPut:       func() Command { return new(PolicyPut) },
 	KindPolicyClear:     func() Command { return new(PolicyClear) },
 	KindDelayedCancel:   func() Command { return new(DelayedCancel) },
+	KindOffsetStore:     func() Command { return new(OffsetStore) },
+	KindOffsetDelete:    func() Command { return new(OffsetDelete) },
 
 	KindUserPut:              func() Command { return new(UserPut) },
 	KindUserDelete:           func() Command { return new(UserDelete) },

@@ -42,6 +42,8 @@ func samples() []Command {
 		&PolicyPut{VHost: "/", Name: "p", Operator: true, Pattern: "^a", ApplyTo: "queues", Priority: -1, Definition: args},
 		&PolicyClear{VHost: "/", Name: "p", Operator: true},
 		&DelayedCancel{VHost: "/", ID: math.MaxUint64},
+		&OffsetStore{VHost: "/", Stream: "s", Name: "r", Offset: -1, StreamID: 7, IfMissing: true, IfEqual: true, Previous: math.MaxInt64},
+		&OffsetDelete{VHost: "/", Stream: "s", Name: "r"},
 		&UserPut{Name: "u", IfNew: true, IfKnown: true, SetPassword: true, SetTags: true, Hash: "h", Algorithm: "a", Tags: []string{"t", ""}},
 		&UserDelete{Name: "u"},
 		&PermissionSet{User: "u", VHost: "/", Configure: "c", Write: "w", Read: "r"},

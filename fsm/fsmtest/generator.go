@@ -446,6 +446,9 @@ func (g *Generator) rare() command.Command {
 	if g.chance(8) {
 		return g.move()
 	}
+	if g.chance(6) {
+		return g.offset()
+	}
 	if g.chance(8) {
 		return g.event()
 	}

@@ -30,7 +30,7 @@ func (s *Script) read(text string) (string, error) {
 	return ReadStream(s.m, "/", l.words[1], q)
 }
 
-// ReadStream describes the messages of a stream that a query wants.
+// ReadStream describes the messages of a stream that a query wants, and its stored offsets.
 func ReadStream(m *fsm.Machine, vhost, name string, q fsm.StreamQuery) (string, error) {
 	var b strings.Builder
 	for {
@@ -41,7 +41,7 @@ func ReadStream(m *fsm.Machine, vhost, name string, q fsm.StreamQuery) (string, 
 		if part == nil {
 			info, _ := m.Stream(vhost, name)
 			fmt.Fprintf(&b, "offsets %d to %d, last from %d, newest at %d", info.First, info.Next, info.Last, info.Newest)
-			return b.String(), nil
+			return b.String() + "\n" + formatOffsets(m, vhost, name), nil
 		}
 		all, next, err := part.Read()
 		if err != nil {

@@ -30,6 +30,7 @@ const (
 	TopologyMemory
 	IndexMemory
 	Unacked
+	StoredOffsets
 	VHosts
 	Users
 	TopicPermissions
@@ -63,6 +64,7 @@ var All = [count]Definition{
 	TopologyMemory: {Name: "max_vhost_topology_memory", Default: 320, Min: 1, Max: 1 << 30, Unit: "MiB"},
 	IndexMemory:    {Name: "max_vhost_index_memory", Default: 160, Min: 1, Max: 1 << 30, Unit: "MiB"},
 	Unacked:        {Name: "max_vhost_unacked", Default: 4_000_000, Min: 1, Max: 1 << 40, Unit: "unacknowledged messages"},
+	StoredOffsets:  {Name: "max_stream_offsets", Default: 10_000, Min: 1, Max: 1_000_000, Unit: "stored offsets"},
 
 	VHosts:           {Name: "max_vhosts", Default: 10_000, Min: 1, Max: 1 << 30, Unit: "vhosts"},
 	Users:            {Name: "max_users", Default: 100_000, Min: 1, Max: 1 << 30, Unit: "users"},

@@ -18,12 +18,16 @@ func QueueMemory(spec *command.QueueDeclare) int64 {
 func (q *Queue) CountIn(a *quota.Account) {
 	q.account = a
 	a.AddEntities(q.memory())
+	a.AddMessages(0, int64(q.marks)*quota.Arrival)
 }
 
 // memory returns the counted memory of the queue itself. Hidden and deleted queues have none.
 func (q *Queue) memory() int64 {
 	if q.deleted || q.Hidden() {
 		return 0
+	}
+	if q.stream != nil {
+		return QueueMemory(&q.Spec) + q.stream.offsets.memory
 	}
 	return QueueMemory(&q.Spec)
 }
@@ -342,7 +346,7 @@ func (q *Queue) Recount(n *quota.Counts) bool {
 		}
 	}
 	n.Messages += sum.bytes
-	n.Index += sum.index
+	n.Index += sum.index + int64(q.marks)*quota.Arrival
 	if q.dedup != nil {
 		q.dedup.Recount(n)
 	}

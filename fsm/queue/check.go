@@ -45,6 +45,9 @@ func (s *Census) Queue(q *Queue) error {
 	if err := q.checkLife(); err != nil {
 		return err
 	}
+	if err := q.checkArrivals(); err != nil {
+		return err
+	}
 	if q.stream != nil {
 		if err := s.stream(q); err != nil {
 			return fmt.Errorf("stream %q: %w", q.Spec.Name, err)
@@ -324,5 +327,5 @@ func (s *Census) stream(q *Queue) error {
 	if size != q.stream.size || bodies != q.stream.bodies || next != q.stream.next() || q.stream.last > next || q.ready+q.unacked+q.parked+q.delayed > 0 {
 		return fmt.Errorf("it counts %d and %d bytes up to %d, and has %d and %d up to %d", q.stream.size, q.stream.bodies, q.stream.next(), size, bodies, next)
 	}
-	return nil
+	return q.stream.offsets.check()
 }

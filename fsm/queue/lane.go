@@ -13,6 +13,9 @@ type lane struct {
 	first uint64 // no ready message of the lane stands before this
 	ready int
 
+	newest arrival  // see arrival.go
+	older  arrivals // the marks before it
+
 	planned uint64 // see FirstOfPlan; not state
 }
 
@@ -30,7 +33,7 @@ func (q *Queue) makeLanes(highest int) {
 		q.lanes = make([]lane, highest+1)
 	}
 	for i := range q.lanes {
-		q.lanes[i].next, q.lanes[i].first = laneBase(i), laneBase(i)
+		q.lanes[i] = lane{next: laneBase(i), first: laneBase(i), newest: arrival{from: laneBase(i)}}
 	}
 }
 
@@ -52,6 +55,9 @@ const maxFirstSlot = 32
 func (q *Queue) nextSequence(l *lane) uint64 {
 	if l.next%chunkSize > maxFirstSlot && !q.messages.inUse(l.next) {
 		l.next += chunkSize - l.next%chunkSize
+	}
+	if q.store.now-l.newest.at >= arrivalGrain {
+		q.markArrival(l, l.next)
 	}
 	l.next++
 	return l.next - 1
@@ -76,10 +82,11 @@ func (q *Queue) fits(n uint64) bool {
 	return n != 0 && i < uint64(len(q.lanes)) && n < q.lanes[i].next
 }
 
-// writeLanes writes the next sequence of each lane, counted from its base.
+// writeLanes writes the next sequence of each lane, counted from its base, and its marks.
 func (q *Queue) writeLanes(w *encoding.Writer) {
 	for i := range q.lanes {
 		w.Uint(q.lanes[i].next - laneBase(i))
+		q.lanes[i].writeArrivals(w)
 	}
 }
 
@@ -87,5 +94,6 @@ func (q *Queue) writeLanes(w *encoding.Writer) {
 func (q *Queue) readLanes(r *encoding.Reader) {
 	for i := range q.lanes {
 		q.lanes[i].next = laneBase(i) + r.Bounded(1<<laneShift-1)
+		q.readArrivals(r, &q.lanes[i])
 	}
 }

@@ -46,6 +46,7 @@ type Queue struct {
 	messages numbered[*command.Message]
 	lanes    []lane  // by falling priority, never empty
 	one      [1]lane // lanes of a queue without priorities
+	marks    int     // in lane.older of all lanes
 	ready    int
 	bytes    uint64 // of the bodies of ready messages
 	unacked  int
@@ -308,6 +309,9 @@ func (q *Queue) remove(at, slot int) int {
 	q.messages.erase(&q.store.messages, c, slot)
 	q.count(c, size, -1)
 	q.messages.tidy(&q.store.messages, at)
+	if q.messages.count == 0 {
+		q.dropArrivals()
+	}
 	return int(size.body)
 }
 
@@ -503,6 +507,7 @@ func (q *Queue) Delete() int {
 	}
 	q.consumers, q.levels, q.live, q.away = nil, nil, 0, 0
 	q.active, q.rival, q.dedup, q.getters = nil, nil, nil, nil
+	q.dropArrivals()
 	q.keepDying()
 	for i := range q.lanes {
 		q.lanes[i].ready = 0

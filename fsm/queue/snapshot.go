@@ -33,8 +33,9 @@ type Contents struct {
 }
 
 type capturedStream struct {
-	runs []*run
-	last uint64 // see Stream
+	runs    []*run
+	last    uint64 // see Stream
+	offsets []*StoredOffset
 }
 
 // Capture returns the messages of the queue. See Store.Freeze.
@@ -44,7 +45,7 @@ func (q *Queue) Capture() Contents {
 		v.chunks = slices.Clone(q.messages.chunks)
 	}
 	if q.stream != nil {
-		v.stream = &capturedStream{q.stream.capture(), q.stream.last}
+		v.stream = &capturedStream{q.stream.capture(), q.stream.last, q.stream.offsets.Slice()}
 	}
 	return v
 }

@@ -18,6 +18,8 @@ type Stream struct {
 	last   uint64 // offset of the first message that the newest log entry has added
 	entry  uint64 // in which that was: see Store.entry
 	told   bool   // in Store.grown
+
+	offsets storedOffsets
 }
 
 // A run is some 1 MiB of messages in a row. Captures and readers share all runs but the last, so a
@@ -189,8 +191,9 @@ func (q *Queue) dropRun() {
 	}
 }
 
-// dropStream removes all messages, as the queue is deleted.
+// dropStream removes all messages and stored offsets, as the queue is deleted.
 func (q *Queue) dropStream() {
+	q.stream.offsets = storedOffsets{}
 	for len(q.stream.runs) > 0 {
 		q.dropRun()
 	}

@@ -68,6 +68,7 @@ func (s *Stream) capture() []*run {
 
 // writeRuns writes the messages of a stream: f writes those of each run behind what the run is.
 func (v *Contents) writeRuns(w *encoding.Writer, f func(*run) error) {
+	writeOffsets(w, v.stream.offsets)
 	if len(v.stream.runs) > 0 {
 		w.Uint(v.stream.runs[0].first)
 	} else {
@@ -261,6 +262,7 @@ func (q *Queue) evictRun(first uint64) {
 // stream reads what writeRuns wrote. next returns the next record; nil if the messages follow.
 func (l *Loader) stream(r *encoding.Reader, q *Queue, next func() (command.Record, error)) {
 	s := q.stream
+	q.readOffsets(r)
 	first := r.Bounded(maxNumber)
 	s.last = r.Bounded(maxNumber)
 	for n := r.Bounded(runMessages); n > 0 && r.Err() == nil; n = r.Bounded(runMessages) {

@@ -7,7 +7,7 @@ import "warren/protocol/wire"
 // fsm.Version.
 const (
 	Queue    = 1024
-	Lane     = 32 // each priority of a queue
+	Lane     = 80 // each priority of a queue
 	Exchange = 576
 	Binding  = 448
 	// TrieNode is a level of a topic pattern, or a field of a headers binding.
@@ -20,6 +20,8 @@ const (
 	Parameter  = 224
 	Cache      = 1024 // an empty deduplication cache
 	CacheValue = 80
+	// StoredOffset is a position in a stream, without its name.
+	StoredOffset = 56
 
 	// Chunk indexes up to 1,024 messages of a queue. It stays in memory while they are on disk.
 	Chunk = 1024
@@ -30,6 +32,8 @@ const (
 	Delivery = 16
 	// Run indexes up to 1 MiB of a stream.
 	Run = 384
+	// Arrival marks the time at which messages entered a queue.
+	Arrival = 32
 	// Entry is the time of a delayed message, or the place of a retained one.
 	Entry = 32
 

@@ -2,6 +2,7 @@ package vhost
 
 import (
 	"slices"
+	"strings"
 
 	"warren/fsm/command"
 	"warren/fsm/policy"
@@ -59,6 +60,9 @@ func checkNames(c *command.QueueDeclare) *command.Error {
 func checkStream(c *command.QueueDeclare) *command.Error {
 	if typeOf(c.Args) != "stream" {
 		return nil
+	}
+	if c.Generated && strings.HasPrefix(c.Name, "amq.gen-") {
+		return command.Refuse(command.PreconditionFailed, "Cannot declare a server-named queue for type %s", typeNames["stream"])
 	}
 	for _, p := range []struct {
 		name string

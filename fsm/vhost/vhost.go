@@ -182,6 +182,10 @@ func (v *VHost) Apply(epoch uint64, cmd command.Command, r *command.Result) erro
 		r.Err = v.deleteQueue(epoch, c, r)
 	case *command.QueuePurge:
 		r.Err = v.purgeQueue(epoch, c, r)
+	case *command.OffsetStore:
+		r.Err = v.storeOffset(c)
+	case *command.OffsetDelete:
+		r.Err = v.deleteOffset(c)
 	case *command.PolicyPut:
 		r.Err = v.changePolicy(r, func() *command.Error { return v.putPolicy(c) })
 	case *command.PolicyClear:

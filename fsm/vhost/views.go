@@ -31,6 +31,8 @@ type QueueStats struct {
 
 	IsStream    bool   // Ready counts the messages that it retains
 	StreamBytes uint64 // size of a stream, as retention counts it
+
+	OldestReady int64 // see queue.Queue.OldestReady
 }
 
 // ConsumerInfo describes a consumer.
@@ -199,7 +201,7 @@ func (s QueueStats) Backlog() QueueStats {
 
 func statsOf(q *queue.Queue) QueueStats {
 	return QueueStats{
-		Ready: q.Ready(), ReadyBytes: q.ReadyBytes(),
+		Ready: q.Ready(), ReadyBytes: q.ReadyBytes(), OldestReady: q.OldestReady(),
 		Unacked: q.Unacked(), UnackedBytes: q.UnackedBytes(),
 		Parked: q.Parked(), ParkedBytes: q.ParkedBytes(),
 		Delayed: q.Delayed(), DelayedBytes: q.DelayedBytes(),

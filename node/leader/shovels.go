@@ -212,7 +212,7 @@ func (s *Shovels) start(ctx context.Context, k ShovelKey, value fsm.Parameter) *
 		close(r.done)
 		return r
 	}
-	r.worker = shovel.New(r.parsed, s.workerConfig(node, value.Author))
+	r.worker = shovel.New(r.parsed, s.workerConfig(node, k, value.Author))
 	go func() {
 		defer close(r.done)
 		if r.parsed.Source.DeleteAfter == shovel.QueueLength {
@@ -226,11 +226,14 @@ func (s *Shovels) start(ctx context.Context, k ShovelKey, value fsm.Parameter) *
 }
 
 // workerConfig limits a shovel to the rights of its author.
-func (s *Shovels) workerConfig(node context.Context, author command.Author) shovel.Config {
+func (s *Shovels) workerConfig(node context.Context, k ShovelKey, author command.Author) shovel.Config {
 	cfg := shovel.Config{
 		Local: func(asAuthor bool) (net.Conn, error) { return s.cfg.Broker.Connect(node, author, asAuthor) },
 		Type:  "dynamic", Cluster: s.cfg.Broker.ClusterName(), Version: s.cfg.Version, Logger: s.cfg.Logger,
 		Budget: s.cfg.Budget, Reserve: s.cfg.Reserve,
+		Position: func(vhost, queue string, initial any) (shovel.Position, error) {
+			return s.position(k, vhost, queue, initial)
+		},
 	}
 	if !author.Administrator {
 		cfg.User, cfg.NoFiles = author.Name, true

@@ -27,12 +27,17 @@ type link struct {
 	src, dest *end
 	trail     amqp.Table  // of x-shovelled
 	pending   chan flight // published; one for each message that is not acknowledged at the source, at most
+
+	alive    context.Context  // ends with the sockets, endGrace after the shovel was stopped
+	position Position         // nil unless the source is a local stream
+	checks   <-chan time.Time // when to check the position
 }
 
 // A flight is a message on its way to the destination.
 type flight struct {
-	tag     uint64 // of its delivery
-	confirm *amqp.DeferredConfirmation
+	tag     uint64                     // of its delivery
+	offset  int64                      // in the source, if that is a stream
+	confirm *amqp.DeferredConfirmation // nil in modes without confirms
 }
 
 // once connects and moves messages. It returns nil when all requested messages are moved.
@@ -45,7 +50,9 @@ func (w *Worker) once(ctx context.Context) error {
 		return err
 	}
 	defer release()
-	l := &link{Worker: w}
+	alive, kill := context.WithCancel(context.WithoutCancel(ctx))
+	defer kill()
+	l := &link{Worker: w, alive: alive}
 	s := w.shovel
 	if l.src, err = w.connect(ctx, sourceName, s.Source.Protocol, s.Source.URIs, &w.srcURI); err != nil {
 		return err
@@ -58,6 +65,7 @@ func (w *Worker) once(ctx context.Context) error {
 	// This also ends calls that a side does not answer.
 	stop := context.AfterFunc(ctx, func() {
 		time.Sleep(endGrace)
+		kill()
 		l.src.socket.Close()
 		l.dest.socket.Close()
 	})
@@ -148,10 +156,14 @@ func (l *link) begin() (<-chan amqp.Delivery, error) {
 	if queue == "" {
 		queue, err = l.ownQueue(src)
 	} else {
-		ready, err = l.src.ensureQueue(queue, src.Predeclared, src.QueueArgs)
+		ready, err = l.src.ensureQueue(queue, src.Predeclared || l.awaitsStream(src), src.QueueArgs)
 	}
 	if err != nil {
 		return nil, err
+	}
+	args, ready, err := l.findPosition(src, ready)
+	if err != nil {
+		return nil, fmt.Errorf("source: %w", err)
 	}
 	if !l.known {
 		l.known = true
@@ -173,11 +185,11 @@ func (l *link) begin() (<-chan amqp.Delivery, error) {
 	if err := l.src.ch.Qos(prefetch, 0, false); err != nil {
 		return nil, fmt.Errorf("source: %w", err)
 	}
-	deliveries, err := l.src.ch.Consume(queue, "", false, false, false, false, src.ConsumerArgs)
+	deliveries, err := l.src.ch.Consume(queue, "", false, false, false, false, args)
 	if err != nil {
 		return nil, fmt.Errorf("consume from source: %w", err)
 	}
-	return deliveries, nil
+	return deliveries, l.pinPosition()
 }
 
 func (l *link) beginDestination(to *Destination) error {
@@ -227,6 +239,9 @@ func (l *link) move(ctx context.Context, deliveries <-chan amqp.Delivery) error 
 	taking, stop := context.WithCancel(ctx)
 	defer stop()
 	down := l.watch()
+	if l.position != nil {
+		l.checks = time.Tick(checkEvery)
+	}
 	settled := make(chan error, 1)
 	go func() {
 		defer stop()
@@ -301,7 +316,7 @@ func (l *link) why(down <-chan error, otherwise error) error {
 }
 
 // publish sends a message to the destination, and acknowledges it at once in modes without
-// confirms.
+// confirms. Messages of a local stream always go through settle, which stores offsets in batches.
 func (l *link) publish(d *amqp.Delivery) error {
 	exchange, key := d.Exchange, d.RoutingKey
 	to := &l.shovel.Destination
@@ -312,7 +327,7 @@ func (l *link) publish(d *amqp.Delivery) error {
 		exchange, key = first(exchange, to.Exchange), first(key, to.Key)
 	}
 	l.dest.socket.published.Add(1)
-	if l.shovel.AckMode == NoAck {
+	if l.shovel.AckMode == NoAck && l.position == nil {
 		if err := l.ack(1, d.DeliveryTag, false); err != nil {
 			return err
 		}
@@ -322,12 +337,13 @@ func (l *link) publish(d *amqp.Delivery) error {
 	if err != nil {
 		return err
 	}
-	switch l.shovel.AckMode {
-	case OnConfirm:
+	switch {
+	case l.shovel.AckMode == OnConfirm || l.position != nil:
+		offset, _ := d.Headers[offsetField].(int64)
 		l.set(func(s *Status) { s.Pending++ })
-		l.pending <- flight{d.DeliveryTag, confirm} // never blocks: the prefetch limits what the source sends
+		l.pending <- flight{d.DeliveryTag, offset, confirm} // never blocks: the prefetch limits what the source sends
 		return nil
-	case OnPublish:
+	case l.shovel.AckMode == OnPublish:
 		if err := l.ack(1, d.DeliveryTag, false); err != nil {
 			return err
 		}
@@ -336,29 +352,31 @@ func (l *link) publish(d *amqp.Delivery) error {
 	return nil
 }
 
-// settle acknowledges confirmed messages, in order, until there are no more.
+// settle acknowledges confirmed messages, in order, until there are no more. It stores a
+// stream's offset first, so that the prefetch bounds the duplicates after a failure.
 func (l *link) settle(down <-chan error) error {
 	var next *flight // taken out of pending and not confirmed yet
 	for {
 		if next == nil {
-			f, ok := <-l.pending
-			if !ok {
-				return nil
+			var err error
+			if next, err = l.nextFlight(); next == nil {
+				return err
 			}
-			next = &f
 		}
-		select {
-		case <-next.confirm.Done():
-		case err := <-down:
-			return err
+		if next.confirm != nil {
+			select {
+			case <-next.confirm.Done():
+			case err := <-down:
+				return err
+			}
 		}
-		n, last := 0, uint64(0)
+		n, last := 0, next
 		var refused error
 		for next != nil && isDone(next.confirm) {
 			if refused = l.confirmed(next, down); refused != nil {
 				break
 			}
-			n, last, next = n+1, next.tag, nil
+			n, last, next = n+1, next, nil
 			select {
 			case f, ok := <-l.pending:
 				if ok {
@@ -368,7 +386,10 @@ func (l *link) settle(down <-chan error) error {
 			}
 		}
 		if n > 0 {
-			if err := l.ack(n, last, true); err != nil {
+			if err := l.storePosition(last.offset); err != nil {
+				return err
+			}
+			if err := l.ack(n, last.tag, true); err != nil {
 				return l.why(down, err)
 			}
 			l.set(func(s *Status) { s.Pending -= n })
@@ -381,6 +402,9 @@ func (l *link) settle(down <-chan error) error {
 }
 
 func isDone(c *amqp.DeferredConfirmation) bool {
+	if c == nil {
+		return true
+	}
 	select {
 	case <-c.Done():
 		return true
@@ -391,7 +415,7 @@ func isDone(c *amqp.DeferredConfirmation) bool {
 
 // confirmed returns nil when the destination has confirmed a message.
 func (l *link) confirmed(f *flight, down <-chan error) error {
-	if !f.confirm.Acked() {
+	if f.confirm != nil && !f.confirm.Acked() {
 		return l.why(down, errors.New("the destination refused a message: the queue may be full"))
 	}
 	return nil

@@ -2,6 +2,7 @@ package shovel
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net"
 	"sync"
@@ -24,6 +25,10 @@ type Config struct {
 	Budget *Budget
 	// Reserve is asked for the memory and the descriptors of each connection attempt; may be nil.
 	Reserve func(vhost string, memory int64, sockets int) (release func(), err error)
+	// Position returns the shovel's position in a queue of the broker that runs it, or nil if the queue
+	// is not a stream. initial is the value of x-stream-offset, or nil. If Position is nil, the shovel
+	// stores no offsets.
+	Position func(vhost, queue string, initial any) (Position, error)
 
 	Type    string // for x-shovelled: dynamic
 	Cluster string // for x-shovelled
@@ -55,7 +60,8 @@ type Worker struct {
 	shovel          *Shovel
 	cfg             Config
 	log             *slog.Logger
-	srcURI, destURI int // which worked last
+	srcURI, destURI int  // which worked last
+	fromStream      bool // the source has been a local stream
 
 	mu     sync.Mutex
 	status Status
@@ -126,6 +132,10 @@ func (w *Worker) Run(ctx context.Context) error {
 			return nil
 		case ctx.Err() != nil:
 			return ctx.Err()
+		case errors.Is(err, ErrOffsetChanged):
+			w.log.Info("shovel reconnects because its stored offset has changed")
+			w.set(func(s *Status) { s.Pending = 0 })
+			continue
 		}
 		w.set(func(s *Status) { s.State, s.Reason, s.Pending = Terminated, err.Error(), 0 })
 		if w.shovel.ReconnectDelay == 0 {
