@@ -112,6 +112,9 @@ func (g *Generator) Next() []byte {
 		epoch = uint64(g.r.IntN(40))
 	}
 	var commands []command.Command
+	if g.pressure && g.chance(3) {
+		commands = g.overflow()
+	}
 	for range 1 + g.r.IntN(6) {
 		commands = append(commands, g.command())
 	}

@@ -1,6 +1,7 @@
 package fsmtest
 
 import (
+	"math"
 	"strings"
 
 	"warren/fsm/command"
@@ -44,4 +45,23 @@ func (g *Generator) press() command.Command {
 		p.Body = append(p.Body, strings.Repeat("x", command.LargeMessage-50+g.r.IntN(10_000))...)
 	}
 	return p
+}
+
+// overflow makes commands that dead-letter a message while the index overflows, which single random
+// commands rarely achieve. They share a connection, and so mostly keep their order.
+func (g *Generator) overflow() []command.Command {
+	ch := command.Channel{Conn: 1, Number: 9}
+	return []command.Command{
+		&command.VHostPut{Name: "v", IfMissing: true},
+		&command.Capacity{Ceiling: 1 << 30, Memory: 4 * command.LargeMessage},
+		&command.QueueDeclare{VHost: "/", Conn: ch.Conn, Name: "overflow", Durable: true, Args: wire.Table{
+			{Name: "x-queue-type", Value: "quorum"}, {Name: "x-overflow", Value: "reject-publish"},
+			{Name: "x-dead-letter-exchange", Value: "amq.fanout"}, {Name: "x-dead-letter-strategy", Value: "at-least-once"},
+		}},
+		&command.Publish{Channel: ch, VHost: []byte("/"), Key: []byte("overflow"), Properties: []byte{0, 0}, Body: g.publish().Body},
+		&command.Get{VHost: "/", Channel: ch, Queue: "overflow"},
+		&command.Capacity{Ceiling: 1 << 30, Memory: 1024},
+		&command.Settle{Channel: ch, To: math.MaxUint64, Disposition: command.Reject},
+		&command.Capacity{Ceiling: 1 << 30, Memory: 4 * command.LargeMessage},
+	}
 }
