@@ -188,9 +188,8 @@ func (ch *channel) release() {
 func (c *connection) channelFrame(f protocol.Frame, replayed bool) bool {
 	ch := c.channels[f.Channel]
 	switch {
-	case ch == nil && c.closed.Bit(int(f.Channel)) == 1 && !isMethod(f, protocol.IDChannelOpen):
-		// Another thread of the client may have sent the frame before the client read that the
-		// channel is closed. So it is ignored, except for a close, which has an answer.
+	case ch == nil && c.closed.crossed(f, c.in.idleTime()):
+		// It is ignored, except for a close, which has an answer.
 		if isMethod(f, protocol.IDChannelClose) {
 			c.out.Method(f.Channel, &protocol.ChannelCloseOk{})
 		}
@@ -427,6 +426,6 @@ func (ch *channel) finish() {
 	}
 	ch.End()
 	delete(ch.c.channels, ch.Number)
-	ch.c.closed.SetBit(&ch.c.closed, int(ch.Number), 1)
+	ch.c.closed.add(ch.Number, ch.c.in.idleTime())
 	ch.release()
 }

@@ -7,7 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"maps"
-	"math/big"
 	"net"
 	"os"
 	"slices"
@@ -81,7 +80,7 @@ type connection struct {
 	exclusive map[string]struct{} // names of queues
 
 	channels map[uint16]*channel
-	closed   big.Int    // has a bit for each channel that was open
+	closed   closedChannels
 	dirty    []*channel // have acks or confirms gathered, new deliveries, or an incomplete message
 
 	streams    []*consumer // those of streams

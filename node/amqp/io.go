@@ -3,6 +3,7 @@ package amqp
 import (
 	"errors"
 	"io"
+	"time"
 
 	"warren/node/session"
 	"warren/protocol"
@@ -42,13 +43,16 @@ type input struct {
 	reading   bool             // false while the reader waits to resume
 	replay    []protocol.Frame // that channels have postponed and released
 	postponed int              // bytes in replay and in channels
+
+	readSince time.Time     // when reading became true
+	idle      time.Duration // the sum of earlier reads
 }
 
 func newInput(socket *session.Socket) input {
 	source := &reportingReader{socket: socket}
 	source.reader = protocol.NewReader(source)
 	return input{
-		socket: socket, reader: source.reader, reading: true,
+		socket: socket, reader: source.reader, reading: true, readSince: time.Now(),
 		resume: make(chan struct{}, 1), stopped: make(chan struct{}),
 	}
 }
@@ -113,9 +117,23 @@ func (in *input) stop() { close(in.stopped) }
 // next lets the reader read on, and returns the error with which the burst ended.
 func (in *input) next() error {
 	err := in.err
-	in.reading, in.burst = true, burst{}
+	in.reading, in.burst, in.readSince = true, burst{}, time.Now()
 	in.resume <- struct{}{} // has room: the reader waits for it
 	return err
+}
+
+// received stores the reader's burst.
+func (in *input) received(b burst) {
+	in.idle = in.idleTime()
+	in.reading, in.burst = false, b
+}
+
+// idleTime returns how long the connection has waited for the client's frames, in total.
+func (in *input) idleTime() time.Duration {
+	if !in.reading {
+		return in.idle
+	}
+	return in.idle + time.Since(in.readSince)
 }
 
 // waiting reports whether frames are not handled yet.

@@ -207,6 +207,54 @@ func TestFramesBehindClose(t *testing.T) {
 	})
 }
 
+func TestFramesLongAfterClose(t *testing.T) {
+	for name, closeIt := range map[string]func(p *peer){
+		"by the client": func(p *peer) { call[*protocol.ChannelCloseOk](p, 1, &protocol.ChannelClose{}) },
+		"by the broker": func(p *peer) {
+			call[*protocol.ChannelClose](p, 1, &protocol.QueueDeclare{Queue: "none", Passive: true})
+			p.send(1, &protocol.ChannelCloseOk{})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, k *cluster) {
+				p := k.connect().login().open(1)
+				time.Sleep(closeGrace * 9 / 10)
+				closeIt(p)
+				time.Sleep(closeGrace * 9 / 10)
+				p.send(1, &protocol.BasicQos{})
+				for range 4 { // other channels do not extend the grace
+					time.Sleep(closeGrace / 2)
+					p.open(2)
+					call[*protocol.ChannelCloseOk](p, 2, &protocol.ChannelClose{})
+				}
+				p.send(1, &protocol.BasicAck{DeliveryTag: 1}, &protocol.BasicNack{DeliveryTag: 2}, &protocol.BasicReject{DeliveryTag: 3})
+				call[*protocol.ChannelCloseOk](p, 1, &protocol.ChannelClose{})
+				p.send(1, &protocol.QueueDeclare{Queue: "q"})
+				p.dies(504, "CHANNEL_ERROR - expected 'channel.open'", protocol.IDQueueDeclare)
+			})
+		})
+	}
+}
+
+// A frame that crossed the close is ignored however long it waits behind a blocked publish.
+func TestCrossedFrameBehindBlockedPublish(t *testing.T) {
+	inBubble(t, func(t *testing.T, k *cluster) {
+		p := k.connect().login().open(1, 2)
+		call[*protocol.ChannelCloseOk](p, 1, &protocol.ChannelClose{})
+		p.session.Blocked("low on memory")
+		synctest.Wait()
+		p.publish(2, "", "q", "blocked")
+		p.publish(1, "", "q", "crossed")
+		p.flush()
+		time.Sleep(5 * closeGrace)
+		p.session.Blocked("")
+		synctest.Wait()
+		p.discard()
+		p.open(1)
+		p.bye()
+	})
+}
+
 // basic.recover requeues what the client has. Deliveries that are still on their way to the client
 // stay.
 func TestRecoverSparesDeliveriesOnTheirWay(t *testing.T) {

@@ -75,7 +75,7 @@ func (c *connection) takeTurn(b *burst) (room <-chan struct{}, ended bool) {
 		return nil, true
 	}
 	if b != nil {
-		c.in.reading, c.in.burst = false, *b
+		c.in.received(*b)
 	}
 	c.s.Work(c.work)
 	full := c.out.full()
