@@ -2,12 +2,14 @@ package fsm
 
 import (
 	"strconv"
+	"strings"
 
 	"warren/fsm/command"
 	"warren/fsm/internal/encoding"
 	"warren/fsm/limit"
 	"warren/fsm/meter"
 	"warren/fsm/queue"
+	"warren/fsm/vhost"
 )
 
 // defaultAckTimeout applies if neither consumer, queue, policy nor cluster set an acknowledgement
@@ -15,10 +17,14 @@ import (
 // (https://www.rabbitmq.com/docs/consumers#acknowledgement-timeout).
 const defaultAckTimeout = 30 * 60 * 1000
 
-// readParameters derives the limits and the default acknowledgement timeout from the global
-// parameters. An invalid parameter is ignored.
+// readParameters derives the limits, the default queue type and the default acknowledgement timeout
+// from the global parameters. An invalid parameter is ignored.
 func (s *state) readParameters() {
 	s.shared.Limits = limit.FromParameters(s.global)
+	s.shared.ClusterQueueType = ""
+	if kind := strings.Trim(s.global[command.GlobalQueueType], `"`); vhost.KnownQueueType(kind) {
+		s.shared.ClusterQueueType = kind
+	}
 	s.shared.AckTimeout = defaultAckTimeout
 	if n, err := strconv.ParseUint(s.global[command.GlobalConsumerTimeout], 10, 62); err == nil {
 		s.shared.AckTimeout = int64(n)

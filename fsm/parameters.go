@@ -33,7 +33,7 @@ const maxGlobals = 10_000
 // ownGlobal reports whether the machine reads a global parameter. maxGlobals never refuses these.
 func ownGlobal(name string) bool {
 	_, isLimit := limit.Find(name)
-	return isLimit || name == command.GlobalConsumerTimeout || name == command.GlobalEventVHost
+	return isLimit || name == command.GlobalConsumerTimeout || name == command.GlobalEventVHost || name == command.GlobalQueueType
 }
 
 // applyToParameters carries out a command on parameters; false if cmd is none. The nodes check the

@@ -39,6 +39,9 @@ func errVHostMissing(name string) *command.Error {
 	return command.Refuse(command.NotFound, "Virtual host '%s' does not exist", name)
 }
 
+// KnownQueueType reports whether queues can be of a type.
+func KnownQueueType(name string) bool { return vhost.KnownQueueType(name) }
+
 // knownDefaultType reports whether a vhost can have a default queue type; "": none.
 func knownDefaultType(name string) bool { return name == "" || vhost.KnownQueueType(name) }
 

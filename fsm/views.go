@@ -268,11 +268,14 @@ func (m *Machine) VHosts() []string { return sorted.Keys(m.vhosts) }
 // HasVHost reports whether there is a vhost of that name.
 func (m *Machine) HasVHost(name string) bool { return m.vhosts[name] != nil }
 
+// DefaultQueueType returns the default queue type of vhosts without their own.
+func (m *Machine) DefaultQueueType() string { return cmp.Or(m.shared.ClusterQueueType, "classic") }
+
 // VHostInfo describes a vhost. Tags must not be changed.
 type VHostInfo struct {
 	Name, Description string
 	Tags              []string
-	DefaultType       string // of queues; empty: none is added to their arguments
+	DefaultType       string // of queues; empty: the cluster's
 	Protected         bool   // from deletion
 	Limits            []command.Limit
 }

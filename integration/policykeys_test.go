@@ -78,7 +78,7 @@ var policySemantics = []semantic{
 		ch, there := open(t, c.node(0)), open(t, c.node(1))
 		mine, theirs := declare(t, ch, c.node(0), nil), declare(t, ch, c.node(0), nil)
 		q := declare(t, ch, c.node(0), amqp.Table{
-			"x-max-length": int32(3), "x-overflow": "drop-head", "x-dead-letter-exchange": "", "x-dead-letter-routing-key": mine,
+			"x-queue-type": "quorum", "x-max-length": int32(3), "x-overflow": "drop-head", "x-dead-letter-exchange": "", "x-dead-letter-routing-key": mine,
 		})
 		set, unset := policyOf(t, c, q)
 		set("", fmt.Sprintf(`{"max-length": 5, "overflow": "reject-publish", "dead-letter-routing-key": %q}`, theirs))

@@ -108,7 +108,7 @@ func sameWords(text, want string) bool {
 }
 
 // TestLoadDefinitions starts a node with a file of definitions. It has an administrator, so the
-// cluster gets no default user.
+// cluster gets no default user. Its queue gets the default type of the node's settings.
 func TestLoadDefinitions(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "definitions.json")
@@ -116,13 +116,13 @@ func TestLoadDefinitions(t *testing.T) {
 		"permissions":[{"user":"guest","vhost":"/","configure":".*","write":".*","read":".*"}],
 		"vhosts":[{"name":"/"}],"queues":[{"name":"loaded","vhost":"/","durable":true,"auto_delete":false,"arguments":{}}]}`
 	must(t, os.WriteFile(file, []byte(definitions), 0o600))
-	n := startCluster(t, 1, "--load-definitions", file, "--default-user", "spare").node(0)
-	var users, queues []struct{ Name string }
+	n := startCluster(t, 1, "--load-definitions", file, "--default-user", "spare", "--default-queue-type", "quorum").node(0)
+	var users, queues []struct{ Name, Type string }
 	must(t, errors.Join(n.Get("/api/users", &users), n.Get("/api/queues", &queues)))
 	if len(users) != 1 || users[0].Name != "guest" {
 		t.Errorf("users: %v", users)
 	}
-	if len(queues) != 1 || queues[0].Name != "loaded" {
+	if len(queues) != 1 || queues[0].Name != "loaded" || queues[0].Type != "quorum" {
 		t.Errorf("queues: %v", queues)
 	}
 }

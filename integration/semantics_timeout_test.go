@@ -70,11 +70,11 @@ var timeoutSemantics = []semantic{
 		wantUnacked(t, c.node(0), q, 0)
 	}},
 	// row: 1.3 consumer timeout; 1.5 x-consumer-timeout
-	{"the consumer's timeout is stronger than the queue's, and that than a policy", func(t *testing.T, c *cluster) {
+	{"the consumer's timeout is stronger than the queue's, which is the lower of argument and policy", func(t *testing.T, c *cluster) {
 		ch := open(t, c.node(0))
 		q := declare(t, ch, c.node(0), amqp.Table{"x-consumer-timeout": longer})
 		name := unique(t)
-		c.node(1).ctl(t, "set_policy", name, "^"+regexp.QuoteMeta(q), `{"consumer-timeout": 1}`, "--apply-to", "queues")
+		c.node(1).ctl(t, "set_policy", name, "^"+regexp.QuoteMeta(q), `{"consumer-timeout": 86400000}`, "--apply-to", "queues")
 		conn := dial(t, c.node(1))
 		hasty := channel(t, conn)
 		cancelled := hasty.NotifyCancel(make(chan string, 4))
@@ -185,14 +185,13 @@ var timeoutSemantics = []semantic{
 		wantDepth(t, ch, out, 0)
 	}},
 	// row: 1.5 x-consumer-timeout
-	{"a timeout that is no positive integer is refused", func(t *testing.T, c *cluster) {
+	{"a timeout that is negative or no integer is refused", func(t *testing.T, c *cluster) {
 		ch := open(t, c.node(0))
 		q := declare(t, ch, c.node(0), nil)
 		for _, bad := range []struct {
 			value  any
 			reason string
 		}{
-			{int32(0), "{value_zero,0}"},
 			{int64(-1), "{value_negative,-1}"},
 			{"soon", `"expected integer, got longstr"`},
 		} {

@@ -23,12 +23,13 @@ func (n *Node) serveWhenOpened(ctx context.Context) {
 	case <-n.proposer.Opened():
 	}
 	n.seed(ctx)
+	n.setClusterDefaults(ctx) // for the queues of the definitions
 	if err := n.loadDefinitions(ctx); err != nil {
 		n.end(err)
 		return
 	}
 	n.makeFirstUser(ctx)
-	n.setConsumerTimeout(ctx)
+	n.setClusterDefaults(ctx) // again, because settings take precedence over the definitions
 	n.spawn(func() { n.nameCluster(ctx) })
 	n.mu.Lock()
 	n.serving = true

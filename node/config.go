@@ -73,6 +73,7 @@ type Config struct {
 	HandshakeTimeout time.Duration // default 10 s
 	MaxMessageSize   int           // bytes, default 16 MiB
 	ConsumerTimeout  time.Duration // acknowledgement timeout of the cluster; 0: no change; below 0: none
+	DefaultQueueType string        // of the cluster; empty: no change
 
 	HeartbeatTimeout time.Duration // silence of the leader before an election; 0: the default of cluster.Timing
 	NodeGrace        time.Duration // how long an unreachable node keeps its consumers; default 10 s

@@ -120,21 +120,26 @@ func (n *Node) globalParameter(name string) (value string, ok bool) {
 	return value, ok
 }
 
-// setConsumerTimeout gives the cluster the acknowledgement timeout of this node's settings, if they
-// have one. The node that started last decides, and logs the change.
-func (n *Node) setConsumerTimeout(ctx context.Context) {
-	if n.cfg.ConsumerTimeout == 0 {
-		return
+// setClusterDefaults gives the cluster the defaults that this node's settings name.
+func (n *Node) setClusterDefaults(ctx context.Context) {
+	if n.cfg.ConsumerTimeout != 0 {
+		n.setGlobal(ctx, command.GlobalConsumerTimeout, strconv.FormatInt(max(n.cfg.ConsumerTimeout, 0).Milliseconds(), 10))
 	}
-	value := strconv.FormatInt(max(n.cfg.ConsumerTimeout, 0).Milliseconds(), 10)
-	before, _ := n.globalParameter(command.GlobalConsumerTimeout)
+	if n.cfg.DefaultQueueType != "" {
+		n.setGlobal(ctx, command.GlobalQueueType, strconv.Quote(n.cfg.DefaultQueueType))
+	}
+}
+
+// setGlobal sets a global parameter. The node that started last decides, and logs the change.
+func (n *Node) setGlobal(ctx context.Context, name, value string) {
+	before, _ := n.globalParameter(name)
 	n.ensure(ctx, func() (command.Command, error) {
 		// After any change this node is done: two nodes with different settings must not fight.
-		if now, _ := n.globalParameter(command.GlobalConsumerTimeout); now == value || now != before {
+		if now, _ := n.globalParameter(name); now == value || now != before {
 			return nil, nil
 		}
-		n.log.Info("setting the acknowledgement timeout of the cluster", "ms", value, "before", cmp.Or(before, "default"))
-		return &command.GlobalParameterPut{Name: command.GlobalConsumerTimeout, Value: value}, nil
+		n.log.Info("setting a global parameter of the cluster", "name", name, "value", value, "before", cmp.Or(before, "default"))
+		return &command.GlobalParameterPut{Name: name, Value: value}, nil
 	})
 }
 

@@ -373,6 +373,7 @@ func nodeConfig(v settings.Values, log *slog.Logger) (node.Config, error) {
 		HandshakeTimeout:  v.HandshakeTimeout,
 		MaxMessageSize:    v.MaxMessageSize,
 		ConsumerTimeout:   v.ConsumerTimeout,
+		DefaultQueueType:  v.DefaultQueueType,
 
 		MQTT:            mqttSettings(v.MQTT),
 		NoAnonymousMQTT: !v.MQTT.AllowAnonymous,

@@ -204,7 +204,7 @@ func TestSettingsReachTheNode(t *testing.T) {
 		ClusterName: "cn", Join: []string{"j"}, Expect: 1, ClusterSecret: []string{"s"}, ClusterTLS: true, DefaultUser: "u", DefaultPass: "p",
 		AnonymousUser: "a", AnonymousPass: "b", LoopbackUsers: []string{},
 		ProxyProtocol: []string{"amqp"}, ProxyTrusted: []netip.Prefix{{}}, HTTPPathPrefix: "/p",
-		DefaultVHost: "v", LoadDefinitions: "ld",
+		DefaultQueueType: "quorum", DefaultVHost: "v", LoadDefinitions: "ld",
 		MaxMessageSize: 2, FrameMax: 3, ChannelMax: 4, ChannelMaxPerNode: 14, ConnectionMax: 15, ConsumerMaxPerChannel: 16, Heartbeat: 5, HandshakeTimeout: 6, ConsumerTimeout: 18,
 		HeartbeatTimeout: 7, NodeGrace: 9, SnapshotBytes: 10, RaftLogRetention: 31,
 		MessageMemory: 11, SegmentBytes: 12,

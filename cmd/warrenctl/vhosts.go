@@ -42,7 +42,7 @@ func (m *metadata) flags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVarP(&m.description, "description", "d", "", "`TEXT` to describe its purpose")
 	f.StringVar(&m.tags, "tags", "", "`TAGS`, separated by commas")
-	f.StringVar(&m.kind, "default-queue-type", "", "`TYPE` of queues that are declared without one: "+strings.Join(queueTypes, ", "))
+	f.StringVar(&m.kind, "default-queue-type", "", "`TYPE` of queues that are declared without one: "+strings.Join(queueTypes, ", ")+"; empty: the cluster's default")
 }
 
 // body returns the fields whose flags were given.
@@ -55,7 +55,7 @@ func (m *metadata) body(cmd *cobra.Command) (map[string]any, error) {
 		body["tags"] = m.tags
 	}
 	if cmd.Flags().Changed("default-queue-type") {
-		if !slices.Contains(queueTypes, m.kind) {
+		if m.kind != "" && !slices.Contains(queueTypes, m.kind) {
 			return nil, usageError("Default queue type must be one of: %s. Provided: %s", strings.Join(queueTypes, ", "), m.kind)
 		}
 		body["default_queue_type"] = m.kind

@@ -13,6 +13,8 @@ const (
 	GlobalClusterName     = "cluster_name"        // a JSON string, shown to clients and operators
 	GlobalConsumerTimeout = "consumer_timeout"    // the acknowledgement timeout of queues without one, in milliseconds; 0: none
 	GlobalClusterID       = "internal_cluster_id" // a JSON string, made once for the life of the cluster
+	// GlobalQueueType is the default queue type of vhosts without their own, as a JSON string.
+	GlobalQueueType = "default_queue_type"
 	// GlobalEventVHost names the vhost that receives the events of the whole cluster. It is a JSON
 	// string as json.Marshal writes it, which is also a Go string literal.
 	GlobalEventVHost = "event_exchange_vhost"

@@ -45,7 +45,7 @@ type VHostPut struct {
 
 	Description string
 	Tags        []string
-	DefaultType string // of queues that are declared without one; empty: none is added
+	DefaultType string // of queues that are declared without one; empty: the cluster's
 	Protected   bool   // from deletion
 }
 

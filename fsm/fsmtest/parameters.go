@@ -40,6 +40,8 @@ func (g *Generator) parameter() command.Command {
 		name, value = command.GlobalConsumerTimeout, g.pick("0", "20", "90", "soon")
 	} else if g.chance(20) {
 		name, value = command.GlobalEventVHost, strconv.Quote(g.vhost())
+	} else if g.chance(15) {
+		name, value = command.GlobalQueueType, g.pick(`"quorum"`, `"classic"`, `"odd"`)
 	} else if g.chance(50) {
 		low := [...]limit.ID{limit.CommandCost, limit.CommandCost, limit.RoutingKeys, limit.DeadLetterCopies, limit.Unacked}
 		return &command.GlobalParameterPut{Name: limit.All[low[g.r.IntN(len(low))]].Name, Value: g.pick("1", "1", "3")}

@@ -43,6 +43,8 @@ const (
 	least
 	most
 	leastLimit // the lower, unless one is negative, which means none: then the higher
+	minTimeout // the lower, unless one is 0, which means none
+	byType     // second for quorum queues, otherwise first
 )
 
 func (m merge) of(a, b any) any {
@@ -53,6 +55,7 @@ func (m merge) of(a, b any) any {
 		return b
 	case m == first,
 		m == least && x <= y,
+		m == minTimeout && (y == 0 || x != 0 && x <= y),
 		m == most && x >= y,
 		m == leastLimit && (x < 0 || y < 0) && x >= y,
 		m == leastLimit && x >= 0 && y >= 0 && x <= y:
@@ -63,15 +66,14 @@ func (m merge) of(a, b any) any {
 
 var keys = []key{
 	{name: "alternate-exchange", check: isText, fault: "is not a valid alternate exchange name"},
-	{name: "consumer-disconnected-timeout", check: atLeast(0), fault: "is not a valid consumer disconnected timeout"},
-	{name: "consumer-timeout", check: atLeast(0), fault: "is not a valid consumer timeout", argument: "x-consumer-timeout", with: first},
+	{name: "consumer-timeout", check: atLeast(0), fault: "is not a valid consumer timeout", argument: "x-consumer-timeout", with: minTimeout},
 	{name: "dead-letter-exchange", only: ofQueues, check: isText, fault: "is not a valid dead letter exchange name", argument: "x-dead-letter-exchange", with: first},
 	{name: "dead-letter-routing-key", only: ofQueues, check: isText, fault: "is not a valid dead letter routing key", argument: "x-dead-letter-routing-key", with: first},
-	{name: "dead-letter-strategy", only: ofQueues, check: oneOf("at-most-once", "at-least-once"), fault: "is not a valid dead letter strategy", argument: "x-dead-letter-strategy"},
+	{name: "dead-letter-strategy", only: ofQueues, check: oneOf("at-most-once", "at-least-once"), fault: "is not a valid dead letter strategy", argument: "x-dead-letter-strategy", with: first},
 	{name: "delayed-retry-max", only: ofQueues, check: atLeast(0), fault: "is not a valid delayed retry max", operator: true, argument: "x-delayed-retry-max", with: least},
 	{name: "delayed-retry-min", only: ofQueues, check: atLeast(0), fault: "is not a valid delayed retry min", operator: true, argument: "x-delayed-retry-min", with: least},
 	{name: "delayed-retry-type", only: ofQueues, check: oneOf("disabled", "all", "failed", "returned"), fault: "is not a valid delayed retry type", operator: true, argument: "x-delayed-retry-type"},
-	{name: "delivery-limit", only: ofQueues, check: isInteger, fault: "is not a valid delivery limit", operator: true, merge: least, argument: "x-delivery-limit", with: leastLimit},
+	{name: "delivery-limit", only: ofQueues, check: isInteger, fault: "is not a valid delivery limit", operator: true, merge: leastLimit, argument: "x-delivery-limit", with: leastLimit},
 	{name: "expires", only: ofQueues, check: atLeast(1), fault: "is not a valid queue expiry", operator: true, merge: least, argument: "x-expires", with: least},
 	// Of mirrored queues, which RabbitMQ had until version 3.13: every queue is on every node.
 	{name: "ha-mode", only: ofQueues, check: oneOf("all", "exactly", "nodes"), fault: "is not a valid ha-mode value", operator: true},
@@ -88,7 +90,7 @@ var keys = []key{
 	{name: "max-length-bytes", check: atLeast(0), fault: "is not a valid maximum length in bytes", operator: true, merge: least, argument: "x-max-length-bytes", with: least},
 	{name: "member-placement-tag", check: isText, fault: "is not a valid member placement tag", operator: true},
 	{name: "message-ttl", only: ofQueues, check: atLeast(0), fault: "is not a valid message TTL", operator: true, merge: least, argument: "x-message-ttl", with: least},
-	{name: "overflow", only: ofQueues, check: oneOf("drop-head", "reject-publish", "reject-publish-dlx"), fault: "is not a valid overflow value", operator: true, argument: "x-overflow"},
+	{name: "overflow", only: ofQueues, check: oneOf("drop-head", "reject-publish", "reject-publish-dlx"), fault: "is not a valid overflow value", operator: true, argument: "x-overflow", with: byType},
 	{name: "queue-leader-locator", check: oneOf("client-local", "balanced", "random", "least-leaders", "min-masters"), fault: "is not a valid queue leader locator value", argument: "x-queue-leader-locator"},
 	{name: "queue-master-locator", only: ofQueues, check: oneOf("client-local", "min-masters", "random"), fault: "is not a valid queue leader locator value", operator: true},
 	{name: "queue-mode", only: ofQueues, check: oneOf("default", "lazy"), fault: "is not a valid queue-mode value"},
@@ -233,14 +235,21 @@ func Arguments(args, definition wire.Table) wire.Table {
 	all := slices.Clone(args)
 	for _, f := range definition {
 		k := find(f.Name)
-		if k.argument == "" {
+		if k == nil || k.argument == "" { // a stored policy may have a key of another build
 			continue
+		}
+		with := k.with
+		if with == byType {
+			with = first
+			if kind, _ := args.Get("x-queue-type"); kind == "quorum" {
+				with = second
+			}
 		}
 		at := slices.IndexFunc(all, func(have wire.Field) bool { return have.Name == k.argument })
 		if at < 0 {
 			all = append(all, wire.Field{Name: k.argument, Value: f.Value})
 		} else {
-			all[at].Value = k.with.of(all[at].Value, f.Value)
+			all[at].Value = with.of(all[at].Value, f.Value)
 		}
 	}
 	return all

@@ -183,14 +183,17 @@ func TestArguments(t *testing.T) {
 		{"expires", "x-expires", int64(10), int32(20), int64(10)},
 		{"max-length", "x-max-length", int64(10), int32(20), int64(10)},
 		{"max-length-bytes", "x-max-length-bytes", int64(10), int8(20), int64(10)},
-		{"overflow", "x-overflow", "reject-publish", "drop-head", "reject-publish"},
+		{"overflow", "x-overflow", "reject-publish", "drop-head", "drop-head"},
 		{"dead-letter-exchange", "x-dead-letter-exchange", "p", "a", "a"},
 		{"dead-letter-routing-key", "x-dead-letter-routing-key", "p", "a", "a"},
-		{"dead-letter-strategy", "x-dead-letter-strategy", "at-least-once", "at-most-once", "at-least-once"},
+		{"dead-letter-strategy", "x-dead-letter-strategy", "at-most-once", "at-least-once", "at-least-once"},
 		{"delivery-limit", "x-delivery-limit", int64(10), int32(5), int32(5)},
 		{"delivery-limit", "x-delivery-limit", int64(10), int32(-1), int64(10)},
 		{"delivery-limit", "x-delivery-limit", int64(-1), int32(5), int32(5)},
-		{"consumer-timeout", "x-consumer-timeout", int64(10), int32(5000), int32(5000)},
+		{"consumer-timeout", "x-consumer-timeout", int64(10), int32(5000), int64(10)},
+		{"consumer-timeout", "x-consumer-timeout", int64(10), int32(5), int32(5)},
+		{"consumer-timeout", "x-consumer-timeout", int64(10), int32(0), int64(10)},
+		{"consumer-timeout", "x-consumer-timeout", int64(0), int32(5), int32(5)},
 		{"queue-leader-locator", "x-queue-leader-locator", "balanced", "client-local", "balanced"},
 		{"delayed-retry-min", "x-delayed-retry-min", int64(10), int32(5), int32(5)},
 	} {
@@ -207,8 +210,19 @@ func TestArguments(t *testing.T) {
 			t.Errorf("%s: the arguments themselves were changed", c.key)
 		}
 	}
+	quorum := Arguments(table("x-queue-type", "quorum", "x-overflow", "drop-head"), table("overflow", "reject-publish"))
+	if got, _ := quorum.Get("x-overflow"); got != "reject-publish" {
+		t.Errorf("overflow of a quorum queue: %v, want the policy's", got)
+	}
 	if got := Arguments(nil, table("alternate-exchange", "x", "queue-mode", "lazy")); len(got) != 0 {
 		t.Errorf("keys without an argument: %v", got)
+	}
+}
+
+func TestPolicyCannotLiftOperatorsDeliveryLimit(t *testing.T) {
+	got := Merge(&Policy{Definition: table("delivery-limit", int64(-1))}, &Policy{Definition: table("delivery-limit", int64(5))})
+	if want := table("delivery-limit", int64(5)); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
 

@@ -103,7 +103,7 @@ func (ch *Channel) deliveredAt(ordinal uint64) int64 {
 // ownTimeout returns the timeout in the arguments of a consumer, in milliseconds, or None.
 func ownTimeout(c *command.Consume) int64 {
 	n, ok := command.Integer(c.Args, TimeoutArgument)
-	if !ok || n <= 0 {
+	if !ok || n < 0 {
 		return None
 	}
 	return min(n, maxTimeout)
@@ -114,7 +114,7 @@ func (c *Consumer) ackTimeout() int64 {
 	switch {
 	case c.Channel.Patient:
 		return None
-	case c.own > 0:
+	case c.own != None:
 		return c.own
 	}
 	return c.Queue.settings.AckTimeout

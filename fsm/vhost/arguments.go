@@ -33,12 +33,14 @@ var queueRules = []rule{
 	{"x-max-in-memory-bytes", checkNotNegative},
 	{"x-max-priority", checkMaxPriority},
 	{"x-overflow", oneOf("invalid_overflow", "drop-head", "reject-publish", "reject-publish-dlx")},
+	{"x-queue-mode", checkQueueMode},
 	{"x-queue-version", checkQueueVersion},
+	{"x-queue-master-locator", func(any, wire.Table) string { return "" }},
 	{"x-single-active-consumer", checkBool},
 	{"x-quorum-initial-group-size", checkPositive},
 	{"x-delivery-limit", checkInteger},
 	{"x-queue-leader-locator", oneOf("invalid_queue_locator_arg", "client-local", "balanced", "random", "least-leaders", "min-masters")},
-	{queue.TimeoutArgument, checkPositive},
+	{queue.TimeoutArgument, checkNotNegative},
 	{argYields, checkString},
 	{"x-delayed-retry-type", oneOf("invalid_delayed_retry_type", "disabled", "all", "failed", "returned")},
 	{"x-delayed-retry-min", checkNotNegative},
@@ -46,6 +48,19 @@ var queueRules = []rule{
 	{argMaxAge, checkMaxAge},
 	{argSegmentSize, checkNotNegative},
 	{argClusterSize, checkPositive},
+}
+
+// comparedOn holds the arguments that a redeclaration must repeat only for one type of queue, or for
+// none (""), as in RabbitMQ. It must repeat all others.
+var comparedOn = map[string]string{
+	queue.TimeoutArgument:         "",
+	"x-queue-mode":                "classic",
+	"x-queue-version":             "classic",
+	"x-queue-master-locator":      "classic",
+	"x-max-in-memory-length":      "quorum",
+	"x-max-in-memory-bytes":       "quorum",
+	"x-quorum-initial-group-size": "quorum",
+	argClusterSize:                "stream",
 }
 
 // argYields names a queue. The queue with the argument gets no message that the named one gets; see
@@ -143,6 +158,10 @@ func checkQueueVersion(v any, args wire.Table) string {
 	return ""
 }
 
+func checkQueueMode(v any, args wire.Table) string {
+	return oneOf(strconv.Quote(fmt.Sprintf("unsupported queue mode '%s'", valueText(v))), "default", "lazy")(v, args)
+}
+
 func checkBool(v any, _ wire.Table) string {
 	if _, ok := v.(bool); !ok {
 		return unacceptable(v)
@@ -203,6 +222,9 @@ func checkSameArguments(have, given *command.QueueDeclare) *command.Error {
 			if err := checkSameType(have, given); err != nil {
 				return err
 			}
+			continue
+		}
+		if kind, ok := comparedOn[name]; ok && kind != typeOf(have.Args) {
 			continue
 		}
 		old, isOld := have.Args.Get(name)
@@ -270,13 +292,13 @@ func consumerPriority(c *command.Consume) (int64, *command.Error) {
 	return n, nil
 }
 
-// checkConsumerTimeout refuses a consumer with a timeout that is no positive integer.
+// checkConsumerTimeout refuses a consumer with a timeout that is negative or no integer.
 func checkConsumerTimeout(c *command.Consume) *command.Error {
 	v, ok := c.Args.Get(queue.TimeoutArgument)
 	if !ok {
 		return nil
 	}
-	if reason := checkPositive(v, nil); reason != "" {
+	if reason := checkNotNegative(v, nil); reason != "" {
 		return errInvalidArgument(queue.TimeoutArgument, c.VHost, c.Queue, reason)
 	}
 	return nil

@@ -148,11 +148,15 @@ func (v *VHost) yield(q *queue.Queue) {
 // nor auto-delete.
 func (v *VHost) addDefaultType(c *command.QueueDeclare) {
 	const arg = "x-queue-type"
-	if v.DefaultType == "" || v.DefaultType != "classic" && (!c.Durable || c.Exclusive || c.AutoDelete) {
+	if text(c.Args, arg) == "undefined" { // RabbitMQ's name for none, which its exports may contain
+		c.Args = without(slices.Clone(c.Args), func(name string) bool { return name == arg })
+	}
+	kind := cmp.Or(v.DefaultType, v.ClusterQueueType)
+	if kind == "" || kind != "classic" && (!c.Durable || c.Exclusive || c.AutoDelete) {
 		return
 	}
 	if _, ok := c.Args.Get(arg); !ok {
-		c.Args = append(slices.Clip(c.Args), wire.Field{Name: arg, Value: v.DefaultType})
+		c.Args = append(slices.Clip(c.Args), wire.Field{Name: arg, Value: kind})
 	}
 }
 

@@ -69,9 +69,7 @@ func settingsOf(args wire.Table) queue.Settings {
 		s.DeadExchange = text(args, "x-dead-letter-exchange")
 		_, s.HasDeadKey = args.Get("x-dead-letter-routing-key")
 		s.DeadKey = text(args, "x-dead-letter-routing-key")
-		// As in RabbitMQ, a queue that drops its oldest messages cannot keep them.
-		s.AtLeastOnce = text(args, "x-queue-type") == "quorum" && s.Overflow == queue.RejectPublish &&
-			text(args, "x-dead-letter-strategy") == "at-least-once"
+		s.AtLeastOnce = text(args, "x-dead-letter-strategy") == "at-least-once"
 	}
 	return s
 }

@@ -17,13 +17,10 @@ const (
 	argFilterSize  = "x-stream-filter-size-bytes"
 )
 
-// ofStreams are the known arguments that a stream can have. Other queues cannot have onlyStreams, and
-// ignore notOfStreams.
+// ofStreams are the known arguments that a stream can have. Other queues cannot have onlyStreams.
 var (
-	ofStreams   = []string{"x-queue-type", "x-max-length-bytes", "x-queue-leader-locator", queue.TimeoutArgument, argMaxAge, argSegmentSize, argClusterSize}
+	ofStreams   = []string{"x-queue-type", "x-max-length-bytes", "x-queue-leader-locator", argMaxAge, argSegmentSize, argClusterSize}
 	onlyStreams = []string{argMaxAge, argSegmentSize, argClusterSize}
-
-	notOfStreams = []string{"x-queue-mode", "x-queue-master-locator"}
 )
 
 // typeNames are RabbitMQ's names of queue types in its error texts.
@@ -47,7 +44,7 @@ func checkNames(c *command.QueueDeclare) *command.Error {
 		refused := slices.Contains(onlyStreams, f.Name)
 		if kind == "stream" {
 			known := slices.ContainsFunc(queueRules, func(r rule) bool { return r.name == f.Name })
-			refused = known && !slices.Contains(ofStreams, f.Name) || slices.Contains(notOfStreams, f.Name)
+			refused = known && !slices.Contains(ofStreams, f.Name)
 		}
 		if refused {
 			return errTypeArgument(f.Name, c.VHost, c.Name, c.Args)
@@ -123,10 +120,33 @@ func streamNumber(args, definition wire.Table, key string) int64 {
 // checkStreamConsumer refuses arguments that a consumer of a stream cannot have. Sessions check the
 // rest: the machine delivers nothing from streams.
 func checkStreamConsumer(c *command.Consume) *command.Error {
-	if _, ok := c.Args.Get("x-priority"); ok {
-		return errTypeArgument("x-priority", c.VHost, c.Queue, wire.Table{{Name: "x-queue-type", Value: "stream"}})
+	for _, name := range []string{"x-priority", queue.TimeoutArgument} {
+		if _, ok := c.Args.Get(name); ok {
+			return errTypeArgument(name, c.VHost, c.Queue, wire.Table{{Name: "x-queue-type", Value: "stream"}})
+		}
+	}
+	for _, r := range []rule{{"x-stream-filter", checkFilter}, {"x-stream-match-unfiltered", checkBool}} {
+		if v, ok := c.Args.Get(r.name); ok {
+			if reason := r.check(v, c.Args); reason != "" {
+				return errInvalidArgument(r.name, c.VHost, c.Queue, reason)
+			}
+		}
 	}
 	return nil
+}
+
+// checkFilter accepts a string, or an array of strings.
+func checkFilter(v any, args wire.Table) string {
+	values, ok := v.(wire.Array)
+	if !ok {
+		return checkString(v, args)
+	}
+	for _, v := range values {
+		if reason := checkString(v, args); reason != "" {
+			return reason
+		}
+	}
+	return ""
 }
 
 // errNotByStreams refuses a method that streams do not have.

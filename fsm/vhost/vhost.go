@@ -29,6 +29,8 @@ type Shared struct {
 	Pool   quota.Pool
 	LastID uint64 // given to a queue, a consumer or a channel
 
+	// ClusterQueueType is the default queue type of vhosts without their own; empty: classic.
+	ClusterQueueType string
 	// AckTimeout applies to queues that set none, in milliseconds; 0: none.
 	AckTimeout int64
 	// TimeoutRollouts is the number of vhosts whose queues have not all adopted it yet.
@@ -109,7 +111,7 @@ type VHost struct {
 	Jobs     Jobs
 
 	// The machine sets these.
-	DefaultType string // of queues whose declaration names no type; empty: classic
+	DefaultType string // of queues whose declaration names no type; empty: ClusterQueueType
 	MaxQueues   int64  // below 0: no limit
 
 	queues   map[string]*queue.Queue

@@ -3106,6 +3106,7 @@ components:
         description: {type: string}
         tags: {type: array, items: {type: string}}
         default_queue_type: {type: string}
+        default_queue_type_inherited: {type: boolean, description: 'The vhost has no type of its own and follows the default of the cluster'}
         tracing: {type: boolean}
         cluster_state: {type: object, additionalProperties: {type: string}}
         protected_from_deletion: {type: boolean}
@@ -3144,7 +3145,7 @@ components:
       properties:
         description: {type: string}
         tags: {type: [array, string], items: {type: string}}
-        default_queue_type: {type: string}
+        default_queue_type: {type: string, description: 'classic, quorum or stream; empty: follow the default of the cluster'}
         protected_from_deletion: {type: boolean}
         tracing: {type: [boolean, string], enum: [true, false, 'true', 'false']}
     Limits:

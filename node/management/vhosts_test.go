@@ -144,3 +144,22 @@ func TestUsage(t *testing.T) {
 		}
 	}
 }
+
+func TestClusterDefaultQueueType(t *testing.T) {
+	a := newAPI(t)
+	a.do("PUT", "/api/queues/%2F/old", `{"durable":true}`, 201, "")
+	a.do("PUT", "/api/global-parameters/default_queue_type", `{"value":"odd"}`, 400, "")
+	a.do("PUT", "/api/global-parameters/default_queue_type", `{"value":"stream"}`, 201, "")
+	a.do("GET", "/api/overview", "", 200, `{"default_queue_type":"stream"}`)
+	a.do("PUT", "/api/queues/%2F/new", `{"durable":true}`, 201, "")
+	a.do("GET", "/api/queues/%2F/old", "", 200, `{"type":"classic","arguments":{"x-queue-type":"classic"}}`)
+	a.do("GET", "/api/definitions", "", 200,
+		`{"queues":[{"name":"new","arguments":{"x-queue-type":"stream"}},{"name":"old","arguments":{"x-queue-type":"classic"}}]}`)
+	a.do("GET", "/api/aliveness-test/%2F", "", 200, `{"status":"ok"}`)
+
+	a.do("PUT", "/api/vhosts/%2F", `{"default_queue_type":"quorum"}`, 204, "")
+	a.do("GET", "/api/vhosts/%2F", "", 200, `{"default_queue_type":"quorum","default_queue_type_inherited":false}`)
+	a.do("PUT", "/api/vhosts/%2F", `{"default_queue_type":""}`, 204, "")
+	a.do("GET", "/api/vhosts/%2F", "", 200,
+		`{"default_queue_type":"stream","default_queue_type_inherited":true,"metadata":{"default_queue_type":"stream"}}`)
+}

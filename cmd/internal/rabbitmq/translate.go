@@ -168,7 +168,7 @@ var rules = []rule{
 	{key: "cluster_formation.*"},
 	{key: "cluster_partition_handling"},
 	{key: "cluster_keepalive_interval"},
-	{key: "default_queue_type", same: "quorum classic stream"},
+	{key: "default_queue_type", flag: "default-queue-type", convert: queueType},
 	{key: "queue_master_locator"},
 	{key: "queue_leader_locator"},
 	{key: "queue_index_embed_msgs_below"},
@@ -430,6 +430,11 @@ func mqttExpiry(s string) (string, error) {
 		return "0", nil
 	}
 	return unit("s")(s)
+}
+
+// queueType also reads the names of RabbitMQ's modules, such as rabbit_quorum_queue.
+func queueType(s string) (string, error) {
+	return strings.TrimSuffix(strings.TrimPrefix(s, "rabbit_"), "_queue"), nil
 }
 
 // consumerTimeout reads milliseconds. advanced.config may say that there is no timeout.

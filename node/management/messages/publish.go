@@ -216,7 +216,7 @@ func (c *call) aliveness() error {
 	defer c.channels.free(number)
 	ch := command.Channel{Number: number}
 	for _, cmd := range []command.Command{
-		&command.QueueDeclare{VHost: vhost, Name: alivenessQueue, Durable: true},
+		&command.QueueDeclare{VHost: vhost, Name: alivenessQueue, Durable: true, Args: wire.Table{{Name: "x-queue-type", Value: "classic"}}},
 		&command.Publish{VHost: []byte(vhost), Key: []byte(alivenessQueue), Properties: []byte{0, 0}, Body: []byte("test_message")},
 	} {
 		if _, err := c.Propose(cmd); err != nil {

@@ -35,6 +35,8 @@ func (c *call) clusterName() error {
 func (c *call) overview() error {
 	info := c.Cluster()
 	bare := c.Flag("disable_stats")
+	var queueType string
+	c.View(func(m *fsm.Machine) { queueType = m.DefaultQueueType() })
 	o := object{
 		"management_version":            protocol.ProductVersion,
 		"rates_mode":                    ratesMode,
@@ -50,7 +52,7 @@ func (c *call) overview() error {
 		"cluster_tags":                  object{},
 		"node_tags":                     object{},
 		"node":                          info.Node,
-		"default_queue_type":            "classic",
+		"default_queue_type":            queueType,
 		"exchange_types":                exchangeTypes,
 		"disable_stats":                 bare,
 		"is_op_policy_updating_enabled": true,

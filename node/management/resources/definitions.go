@@ -272,7 +272,7 @@ func exportQueues(e *exporting) request.Stream {
 			return nil
 		}
 		return object{
-			"name": q.Name, "vhost": found.VHost, "durable": q.Durable, "auto_delete": q.AutoDelete, "arguments": request.TableToJSON(q.Args),
+			"name": q.Name, "vhost": found.VHost, "durable": q.Durable, "auto_delete": q.AutoDelete, "arguments": queueArguments(q.Args),
 		}
 	})
 }

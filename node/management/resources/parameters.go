@@ -341,6 +341,13 @@ func globalCommand(name string, value json.RawMessage) (command.Command, error) 
 		}
 		value, _ = json.Marshal(vhost) // the form that the machine reads; a string cannot fail
 	}
+	if name == command.GlobalQueueType {
+		var kind string
+		if json.Unmarshal(value, &kind) != nil || !fsm.KnownQueueType(kind) {
+			return nil, request.BadRequest(`%s must be "classic", "quorum" or "stream", as a JSON string`, name)
+		}
+		value, _ = json.Marshal(kind)
+	}
 	return &command.GlobalParameterPut{Name: name, Value: compact(value)}, checkGlobal(name, value)
 }
 

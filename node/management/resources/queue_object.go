@@ -2,10 +2,12 @@ package resources
 
 import (
 	"cmp"
+	"slices"
 
 	"warren/fsm"
 	"warren/node/management/request"
 	"warren/node/management/statistics"
+	"warren/protocol/wire"
 )
 
 // placement says where queues are: every node has a replica, and the leader leads all.
@@ -87,7 +89,7 @@ var queueFields = []queueField{
 	{name: "durable", of: func(v *queueView) any { return v.Durable }},
 	{name: "auto_delete", of: func(v *queueView) any { return v.AutoDelete }},
 	{name: "exclusive", of: func(v *queueView) any { return v.Exclusive }},
-	{name: "arguments", of: func(v *queueView) any { return request.TableToJSON(v.Args) }},
+	{name: "arguments", of: func(v *queueView) any { return queueArguments(v.Args) }},
 	{name: "policy", of: func(v *queueView) any { return request.OrNull(v.Policy) }},
 	{name: "operator_policy", of: func(v *queueView) any { return request.OrNull(v.OperatorPolicy) }},
 	{name: "effective_policy_definition", of: func(v *queueView) any { return request.TableToJSON(v.Effective) }},
@@ -155,6 +157,15 @@ func queueType(q *fsm.QueueInfo) string {
 		}
 	}
 	return "classic"
+}
+
+// queueArguments returns the arguments of a queue, always with its type, as RabbitMQ shows them. So
+// an exported queue keeps its type whatever the default is where it is imported.
+func queueArguments(args wire.Table) any {
+	if _, ok := args.Get("x-queue-type"); !ok {
+		args = append(slices.Clip(args), wire.Field{Name: "x-queue-type", Value: "classic"})
+	}
+	return request.TableToJSON(args)
 }
 
 // deliveryLimit returns a limit as RabbitMQ shows it.

@@ -75,16 +75,19 @@ func (c *call) vhostObject(name string, state object, want request.Columns) (obj
 	found := false
 	traced := false
 	var usage fsm.Usage
+	var kind string
 	c.View(func(m *fsm.Machine) {
 		v, found = m.VHost(name)
-		traced, usage = Traced(m, name), m.Usage(name)
+		traced, usage, kind = Traced(m, name), m.Usage(name), cmp.Or(v.DefaultType, m.DefaultQueueType())
 	})
 	if !found {
 		return nil, nil
 	}
-	tags, kind := request.NonNil(v.Tags), cmp.Or(v.DefaultType, "classic")
+	tags := request.NonNil(v.Tags)
 	o := object{
 		"name": name, "description": v.Description, "tags": tags, "default_queue_type": kind,
+		"default_queue_type_inherited": v.DefaultType == "",
+
 		"tracing": traced, "cluster_state": state, "protected_from_deletion": v.Protected,
 		"metadata": object{"description": v.Description, "tags": tags, "default_queue_type": kind},
 		"usage": object{
@@ -138,8 +141,8 @@ func (c *call) putVHost() error {
 		}
 		cmd.SetTags, cmd.Tags = true, tags
 	}
-	// RabbitMQ writes "undefined" if there is none.
-	if body.DefaultType != nil && *body.DefaultType != "" && *body.DefaultType != "undefined" {
+	// RabbitMQ writes "undefined" if there is none. "" returns to the cluster's default.
+	if body.DefaultType != nil && *body.DefaultType != "undefined" {
 		cmd.SetType, cmd.DefaultType = true, *body.DefaultType
 	}
 	if cmd.SetProtected = body.Protected != nil; cmd.SetProtected {

@@ -58,6 +58,16 @@ func oneOf(at func(*Values) *string, names ...string) setter {
 	})
 }
 
+// optionalOneOf reads one of some names, or "".
+func optionalOneOf(at func(*Values) *string, names ...string) setter {
+	return func(v *Values, s string) error {
+		if s == "" {
+			return optional(at)(v, s)
+		}
+		return oneOf(at, names...)(v, s)
+	}
+}
+
 func number(at func(*Values) *int, least, most int) setter {
 	return field(at, func(s string) (int, error) {
 		n, err := strconv.Atoi(s)

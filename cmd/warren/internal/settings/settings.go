@@ -80,6 +80,7 @@ type Values struct {
 	Heartbeat             time.Duration // whole seconds
 	HandshakeTimeout      time.Duration
 	ConsumerTimeout       time.Duration // 0: keep the cluster's value; below 0: none
+	DefaultQueueType      string        // empty: keep the cluster's value
 
 	MQTT MQTT
 

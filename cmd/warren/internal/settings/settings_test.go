@@ -129,7 +129,7 @@ func TestEverySettingByFlagVariableAndFile(t *testing.T) {
 		"default-vhost": "v", "load-definitions": "/defs", "statefulset": "mq", "service-account-dir": "/sa",
 		"loopback-users": "x,y", "anonymous-login-user": "a", "anonymous-login-pass": "b", "channel-max-per-node": "7",
 		"connection-max": "8", "consumer-max-per-channel": "9", "max-message-size": "1MiB", "frame-max": "8KiB", "channel-max": "10",
-		"heartbeat": "5s", "handshake-timeout": "1s", "consumer-timeout": "1h", "snapshot-bytes": "2GiB", "raft-log-retention": "3GiB", "message-memory": "1GiB", "segment-bytes": "8MiB",
+		"heartbeat": "5s", "handshake-timeout": "1s", "consumer-timeout": "1h", "default-queue-type": "quorum", "snapshot-bytes": "2GiB", "raft-log-retention": "3GiB", "message-memory": "1GiB", "segment-bytes": "8MiB",
 		"mqtt-addr": ":7", "mqtts-addr": ":8", "mqtt-vhost": "m", "mqtt-exchange": "x", "mqtt-prefetch": "7",
 		"mqtt-max-session-expiry": "1h", "mqtt-topic-alias-max": "9", "mqtt-allow-anonymous": "false", "web-mqtt-addr": ":9", "web-mqtts-addr": ":10",
 		"memory-high-watermark": "2GB", "disk-free-limit": "1GB", "disk-stall-timeout": "30s",

@@ -280,6 +280,11 @@ var table = []*Setting{
 		set:     timeout(func(v *Values) *durationField { return &v.ConsumerTimeout }, hours(1<<20)),
 	},
 	{
+		Flag: "default-queue-type", Arg: "TYPE", Default: "", Group: groupAMQP,
+		Meaning: "type of durable queues that are declared without one, unless their vhost has its own default: classic, quorum or stream; one value for the cluster, set when a node starts; empty: keep the cluster's value, initially classic",
+		set:     optionalOneOf(func(v *Values) *string { return &v.DefaultQueueType }, "classic", "quorum", "stream"),
+	},
+	{
 		Flag: "mqtt-vhost", Arg: "NAME", Default: "", Group: groupMQTT,
 		Meaning: "vhost of MQTT clients whose user name does not begin with VHOST:; defaults to default-vhost",
 		set:     optional(func(v *Values) *string { return &v.MQTT.VHost }),

@@ -103,7 +103,7 @@ export function vhostPage(context) {
           facts([
             ["Description", v.description || "–"],
             ["Tags", v.tags.join(", ") || "none"],
-            ["Default queue type", v.default_queue_type],
+            ["Default queue type", v.default_queue_type + (v.default_queue_type_inherited ? " (cluster's default)" : "")],
             ["Protected from deletion", v.protected_from_deletion ? "yes" : "no"],
             ["Tracing", v.tracing ? "copies of all messages go to amq.rabbitmq.trace" : "off"],
             ["Runs on", Object.keys(v.cluster_state).join(", ")],
@@ -135,7 +135,7 @@ export function vhostPage(context) {
             fields: [
               { name: "description", label: "Description", value: v.description },
               { name: "tags", label: "Tags", value: v.tags.join(", "), help: "Separated by commas." },
-              { name: "type", label: "Default queue type", type: "select", options: types, value: v.metadata.default_queue_type },
+              { name: "type", label: "Default queue type", type: "select", options: types, value: v.default_queue_type_inherited ? "" : v.default_queue_type },
               { name: "protect", label: "Protected from deletion", type: "checkbox", value: isTrue(v.protected_from_deletion) },
               {
                 name: "tracing",
