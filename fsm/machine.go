@@ -89,6 +89,9 @@ func (o *Output) Reset() {
 // it.
 type Unreadable = queue.Unreadable
 
+// A Drop is why a queue drops a message.
+type Drop = queue.Drop
+
 // A Machine is the replicated state. Make one with New. Its methods must not be called
 // concurrently.
 type Machine struct {

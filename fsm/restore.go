@@ -47,6 +47,7 @@ func (m *Machine) replace(r io.Reader, magic string, messages func(*loader, *que
 func (m *Machine) adopt(s state) {
 	m.state.drop()
 	s.shared.Seen, s.shared.Store.ParkedIndex = m.shared.Seen, m.shared.Store.ParkedIndex
+	s.shared.Store.Dropped = m.shared.Store.Dropped
 	m.state = s
 	m.parameterChanges++
 	m.shared.Store.SetLimit(m.limit)

@@ -38,6 +38,11 @@ type session struct {
 // overflow.
 const maxTime = 1 << 52
 
+// owner names the connection that has the session. There must be one.
+func (s *session) owner() command.Owner {
+	return command.Owner{Epoch: s.epoch, Channel: command.Channel{Conn: s.conn.number}}
+}
+
 // willAt returns when to publish the will; false: there is none, or the client is here.
 func (s *session) willAt() (int64, bool) {
 	if s.epoch != 0 || len(s.will) == 0 {
@@ -95,6 +100,11 @@ func (m *Machine) openSession(e *epoch, c *command.SessionOpen, r *command.Resul
 	if err := v.Account.AdmitClient(growth, "session", c.Client); err != nil {
 		return err
 	}
+	if old := v.sessions[c.Client]; c.IfFree && old != nil && old.epoch != 0 {
+		m.shared.Effect(command.Effect{Kind: command.EffectSessionWanted, To: old.owner()})
+		r.Rejected = true
+		return nil
+	}
 	s := m.resumed(v, c)
 	conn := e.connection(c.Conn)
 	conn.vhost = c.VHost
@@ -126,7 +136,7 @@ func (m *Machine) resumed(v *listing, c *command.SessionOpen) *session {
 		return nil
 	}
 	if s.epoch != 0 {
-		m.shared.Effect(command.Effect{Kind: command.EffectSessionTaken, To: command.Owner{Epoch: s.epoch, Channel: command.Channel{Conn: s.conn.number}}})
+		m.shared.Effect(command.Effect{Kind: command.EffectSessionTaken, To: s.owner()})
 		m.closeHeld(m.epochOf(command.Owner{Epoch: s.epoch}), s.conn)
 		if s = v.sessions[c.Client]; s == nil {
 			return nil
@@ -170,6 +180,9 @@ func (m *Machine) detach(c *connection) {
 	s.left, s.leftAt, s.notBefore = m.LeaseTime(), m.shared.Now, 0
 	if s.expiry > 0 {
 		m.handOver(s, m.away, m.away.connection(s.id))
+		for _, number := range sorted.Keys(s.conn.channels) {
+			m.vhosts[s.vhost].Away(s.conn.channels[number])
+		}
 	} else {
 		c.session, s.conn = nil, nil
 		m.setEpoch(s, 0)
@@ -357,6 +370,12 @@ func (m *Machine) publishOnce(e *epoch, v *vhost.VHost, c *command.Publish, r *c
 	if v.Publish(e.number, c, r); r.Err == nil && !r.Rejected {
 		ch.Remember(c.Identifier)
 	}
+}
+
+// Connected reports whether a connection has the session of a client.
+func (m *Machine) Connected(vhost, client string) bool {
+	v := m.vhosts[vhost]
+	return v != nil && v.sessions[client] != nil && v.sessions[client].epoch != 0
 }
 
 // unsettledBytes bounds the messages that one call of Unsettled returns.

@@ -258,7 +258,7 @@ func (m *Machine) Totals() (t Totals) {
 // Seen returns what has happened since the process began.
 func (m *Machine) Seen() Seen {
 	seen := m.shared.Seen
-	seen.ParkedIndex = m.shared.Store.ParkedIndex
+	seen.ParkedIndex, seen.Dropped = m.shared.Store.ParkedIndex, m.shared.Store.Dropped
 	return seen
 }
 

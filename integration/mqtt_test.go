@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/coder/websocket"
 	_ "github.com/eclipse/paho.mqtt.golang" // TestPahoGo runs its tests
@@ -31,6 +32,29 @@ func TestMQTTConformance(t *testing.T) {
 	}
 	skipWithPeer(t)
 	mqtt.Conformance(t, mqtt.TCP(mqttAddrs(sharedCluster(t, 3).nodes...)...), nil, mqttFailures...)
+}
+
+// TestMQTTFlow checks which messages subscribers get, and that the others are counted and logged.
+func TestMQTTFlow(t *testing.T) {
+	skipWithPeer(t)
+	n := sharedCluster(t, 1).node(0)
+	name := fmt.Sprint("flow", time.Now().UnixNano())
+	mqtt.Flow(t, mqtt.TCP(n.MQTT), name)
+	eventually(t, "drops are counted", func() error {
+		var q struct {
+			Dropped map[string]int `json:"messages_dropped_by_reason"`
+		}
+		if err := n.Get("/api/queues/%2F/mqtt-subscription-"+name+"1qos1", &q); err != nil || q.Dropped["offline_qos0"] != 1 {
+			return fmt.Errorf("the queue has dropped %v, %v", q.Dropped, err)
+		}
+		all := n.metrics(t, "/metrics")["rabbitmq_global_messages_dropped_total"]
+		if !slices.ContainsFunc(all, func(s string) bool { return strings.Contains(s, "too_large") && !strings.HasSuffix(s, " 0") }) {
+			return fmt.Errorf("metrics: %q", all)
+		}
+		return nil
+	})
+	awaitLog(t, n, "reason=offline_qos0")
+	awaitLog(t, n, "reason=too_large")
 }
 
 // TestMQTTWebSocket runs some rows over WebSockets, at the port for them and at that of the HTTP API.

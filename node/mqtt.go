@@ -120,6 +120,11 @@ func (s mqttState) Limits() (v limit.Values) {
 	return v
 }
 
+func (s mqttState) Connected(vhost, client string) (yes bool) {
+	s.n.replica.View(func(m *fsm.Machine) { yes = m.Connected(vhost, client) })
+	return yes
+}
+
 func (s mqttState) Bindings(vhost, queue string) (all []topology.Binding) {
 	s.n.replica.View(func(m *fsm.Machine) { all = m.BindingsTo(vhost, queue, false) })
 	return all

@@ -55,6 +55,8 @@ type Node struct {
 	changes atomic.Uint64          // of parameters: see fsm.Output.Parameters
 	name    atomic.Pointer[string] // of the cluster; see clusterName
 
+	loggedOfflineQoS0 atomic.Bool // see logFirstDrop
+
 	disk     *msgstore.Store
 	replica  *replica.Replica
 	note     *replica.CrashNote

@@ -69,6 +69,8 @@ func (n *Node) reviewSessions(effects []command.Effect) {
 			vhosts = append(vhosts, e.Tag)
 		case command.EffectLimited:
 			limited = true
+		case command.EffectFirstDrop:
+			n.logFirstDrop(e)
 		}
 	}
 	if len(users)+len(vhosts) == 0 && !limited {

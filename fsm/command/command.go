@@ -206,6 +206,10 @@ type Consume struct {
 	Prefetch         uint32 // most unacknowledged deliveries; 0: no limit
 	Limit, ByteLimit uint64 // see Credit; the consumer's first limits
 	Args             wire.Table
+
+	// Subscriber marks the consumer of an MQTT client. Its subscriptions have QoS 0 (AtMostOnce),
+	// QoS 2 (ExactlyOnce, only set with Shared) or QoS 1. See fsm/queue/subscribers.go.
+	Subscriber, Shared, AtMostOnce, ExactlyOnce bool
 }
 
 // Cancel is basic.cancel. Deliveries in flight stay unacknowledged.

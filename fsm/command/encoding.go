@@ -275,7 +275,7 @@ func (m *Consume) Append(dst []byte) []byte {
 	dst = appendChannel(dst, m.Channel)
 	dst = appendString(dst, m.Queue)
 	dst = appendString(dst, m.Tag)
-	dst = appendFlags(dst, m.NoAck, m.Exclusive)
+	dst = appendFlags(dst, m.NoAck, m.Exclusive, m.Subscriber, m.Shared, m.AtMostOnce, m.ExactlyOnce)
 	dst = appendUint(dst, uint64(m.Prefetch))
 	dst = appendUint(appendUint(dst, m.Limit), m.ByteLimit)
 	return appendTable(dst, m.Args)
@@ -283,7 +283,7 @@ func (m *Consume) Append(dst []byte) []byte {
 func (m *Consume) decode(c *cursor) {
 	m.VHost, m.Channel = c.string(), c.channel()
 	m.Queue, m.Tag = c.string(), c.string()
-	c.flags(&m.NoAck, &m.Exclusive)
+	c.flags(&m.NoAck, &m.Exclusive, &m.Subscriber, &m.Shared, &m.AtMostOnce, &m.ExactlyOnce)
 	m.Prefetch, m.Limit, m.ByteLimit = c.uint32(), c.uint(), c.uint()
 	m.Args = c.table()
 }

@@ -54,7 +54,7 @@ type Result struct {
 	Err    *Error // nil: done
 
 	Unroutable bool   // Publish: no queue accepted it
-	Rejected   bool   // Publish: a full queue rejected it; Move: it stopped at a full queue
+	Rejected   bool   // Publish: a full queue rejected it; Move: it stopped at a full queue; SessionOpen: see IfFree
 	NoRoom     string // with Rejected: the limit of the vhost or the disk that the copies exceed, if any
 	Name       string // QueueDeclare, MessageAction: the queue's name
 	Messages   uint32 // QueueDeclare: ready; QueueDelete, QueuePurge: removed; Get: left ready; Move: moved

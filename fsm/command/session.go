@@ -23,6 +23,18 @@ const EndedByOperator = "operator"
 // SubscriptionPrefix begins the names of the queues that serve MQTT subscriptions.
 const SubscriptionPrefix = "mqtt-subscription-"
 
+// EffectSessionWanted: another connection waits for the session of the connection To.Conn, which
+// should handle its last packets and close. See SessionOpen.IfFree.
+const EffectSessionWanted EffectKind = 91
+
+// EffectFirstDrop: the queue Queue of the vhost Tag has dropped its first message for the reason
+// Nonce, a queue.Drop. Only queues of MQTT clients report it.
+const EffectFirstDrop EffectKind = 92
+
+// HeaderQoS is 2 in a message that an MQTT client has published with QoS 2. The delivery mode
+// distinguishes QoS 0 and 1.
+const HeaderQoS = "x-mqtt-publish-qos"
+
 // Forever as the expiry of a session means that it never ends.
 const Forever uint64 = math.MaxUint64
 
@@ -37,6 +49,7 @@ type SessionOpen struct {
 	VHost, Client string // the session's name
 	Conn          uint64
 	Clean         bool   // end the client's present session first, and begin a new one
+	IfFree        bool   // if another connection has the session, only send it EffectSessionWanted; the result is Rejected
 	Expiry        uint64 // how long the session outlives its connection, in milliseconds: 0 not at all, or Forever
 	// Will is the payload of a Publish (see Publish.Append), or empty. The machine publishes it
 	// after the connection has ended without SessionClose: WillDelay milliseconds later, or when
@@ -77,7 +90,7 @@ func (*Forget) Kind() Kind       { return KindForget }
 func (m *SessionOpen) Append(dst []byte) []byte {
 	dst = appendStrings(dst, m.VHost, m.Client)
 	dst = appendUint(dst, m.Conn)
-	dst = appendFlags(dst, m.Clean)
+	dst = appendFlags(dst, m.Clean, m.IfFree)
 	dst = appendUint(dst, m.Expiry)
 	dst = appendString(dst, m.Will)
 	return appendUint(dst, m.WillDelay)
@@ -85,7 +98,7 @@ func (m *SessionOpen) Append(dst []byte) []byte {
 func (m *SessionOpen) decode(c *cursor) {
 	c.strings(&m.VHost, &m.Client)
 	m.Conn = c.uint()
-	c.flags(&m.Clean)
+	c.flags(&m.Clean, &m.IfFree)
 	m.Expiry, m.Will, m.WillDelay = c.uint(), append([]byte(nil), c.bytes()...), c.uint() // the machine keeps it
 }
 

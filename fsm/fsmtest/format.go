@@ -8,6 +8,7 @@ import (
 
 	"warren/fsm"
 	"warren/fsm/command"
+	"warren/fsm/queue"
 	"warren/fsm/topology"
 	"warren/protocol/wire"
 )
@@ -156,6 +157,10 @@ func formatEffect(e *command.Effect) string {
 		return fmt.Sprintf("vhost %s deleted", e.Tag)
 	case command.EffectLimited:
 		return "limits were set"
+	case command.EffectSessionWanted:
+		return fmt.Sprintf("session of %s wanted", formatOwner(e.To))
+	case command.EffectFirstDrop:
+		return fmt.Sprintf("%s begins to drop: %s", e.Queue, queue.Drop(e.Nonce))
 	case command.EffectSessionTaken:
 		return fmt.Sprintf("session of %s taken", formatOwner(e.To))
 	default:
@@ -281,6 +286,11 @@ func dumpVHost(b *strings.Builder, m *fsm.Machine, vhost string) {
 		}
 		if q.Parked > 0 {
 			fmt.Fprintf(b, "    parked=%d bytes=%d\n", q.Parked, q.ParkedBytes)
+		}
+		for why, n := range q.Dropped {
+			if n > 0 {
+				fmt.Fprintf(b, "    dropped %s=%d\n", queue.Drop(why), n)
+			}
 		}
 		fmt.Fprintf(b, "    published=%d delivered=%d+%d got=%d+%d empty=%d redelivered=%d acked=%d rejected=%d requeued=%d purged=%d\n",
 			q.Published, q.Delivered, q.DeliveredAuto, q.Got, q.GotAuto, q.GotEmpty, q.Redelivered,

@@ -225,6 +225,14 @@ func (g *Generator) properties() []byte {
 	if g.chance(40) {
 		p.Present |= wire.FlagExpiration
 	}
+	if g.chance(70) {
+		p.Present |= wire.FlagDeliveryMode
+		p.DeliveryMode = 2
+	}
+	if g.chance(30) {
+		p.Present |= wire.FlagHeaders
+		p.Headers = append(p.Headers, wire.Field{Name: command.HeaderQoS, Value: uint8(2)})
+	}
 	if g.chance(50) {
 		p.Present |= wire.FlagPriority
 		p.Priority = uint8(g.r.IntN(5))
@@ -285,6 +293,10 @@ func (g *Generator) consume() *command.Consume {
 		VHost: g.vhost(), Channel: g.channel(), Queue: g.queue(), Tag: g.tag(), NoAck: g.chance(20),
 		Exclusive: g.chance(10), Prefetch: uint32(g.r.IntN(4)), Limit: uint64(g.r.IntN(12)),
 		ByteLimit: uint64(g.r.IntN(4)) << 10,
+	}
+	if c.Subscriber = c.Conn >= 4; c.Subscriber {
+		qos := g.r.IntN(3)
+		c.Shared, c.AtMostOnce, c.ExactlyOnce = g.chance(50), qos == 0, qos == 2
 	}
 	if g.chance(30) {
 		c.Args = wire.Table{{Name: "x-priority", Value: int32(g.r.IntN(3))}}

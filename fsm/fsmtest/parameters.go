@@ -43,7 +43,8 @@ func (g *Generator) parameter() command.Command {
 	} else if g.chance(15) {
 		name, value = command.GlobalQueueType, g.pick(`"quorum"`, `"classic"`, `"odd"`)
 	} else if g.chance(50) {
-		low := [...]limit.ID{limit.CommandCost, limit.CommandCost, limit.RoutingKeys, limit.DeadLetterCopies, limit.Unacked}
+		low := [...]limit.ID{limit.CommandCost, limit.CommandCost, limit.RoutingKeys, limit.DeadLetterCopies, limit.Unacked,
+			limit.OfflineQoS0, limit.OfflineMessages, limit.QoS0Messages}
 		return &command.GlobalParameterPut{Name: limit.All[low[g.r.IntN(len(low))]].Name, Value: g.pick("1", "1", "3")}
 	}
 	switch g.r.IntN(4) {

@@ -23,6 +23,7 @@ type line struct {
 var flags = []string{
 	"durable", "exclusive", "auto-delete", "passive", "generated", "internal", "mandatory", "in-session",
 	"no-ack", "if-unused", "if-empty", "exchange", "operator",
+	"subscriber", "member", "qos0", "qos2", "if-free", "persistent",
 	"if-new", "if-known", "all",
 	"if-missing", "if-there", "clear-all", "existing", "parked", "clean", "will", "unfiltered",
 }
@@ -243,7 +244,8 @@ var makers = map[string]func(l *line) command.Command{
 		return &command.Consume{
 			VHost: l.vhost(), Channel: l.channel(), Queue: l.word(), Tag: l.word(), NoAck: l.flag("no-ack"),
 			Exclusive: l.flag("exclusive"), Prefetch: uint32(l.option("prefetch", 0)), Limit: l.option("limit", 1000), Args: l.args,
-			ByteLimit: l.option("bytes", 0),
+			ByteLimit: l.option("bytes", 0), Subscriber: l.flag("subscriber"), Shared: l.flag("member"),
+			AtMostOnce: l.flag("qos0"), ExactlyOnce: l.flag("qos2"),
 		}
 	},
 	"cancel": func(l *line) command.Command { return &command.Cancel{Channel: l.channel(), Tag: l.word()} },
@@ -294,6 +296,10 @@ func (l *line) properties() (list []byte, keyed bool) {
 	}
 	if p.Expiration = l.text("expiration", ""); p.Expiration != "" {
 		p.Present |= wire.FlagExpiration
+	}
+	if l.flag("persistent") {
+		p.Present |= wire.FlagDeliveryMode
+		p.DeliveryMode = 2
 	}
 	if _, ok := l.options["priority"]; ok {
 		p.Present |= wire.FlagPriority

@@ -390,7 +390,7 @@ func (r *run) followSession(cmd command.Command, i int) {
 	if i < 0 {
 		return
 	}
-	if c, ok := cmd.(*command.SessionOpen); ok && r.out.Results[i].Err == nil {
+	if c, ok := cmd.(*command.SessionOpen); ok && r.out.Results[i].Err == nil && !r.out.Results[i].Rejected {
 		r.clients[command.Owner{Epoch: r.out.Refs[i].Epoch, Channel: command.Channel{Conn: c.Conn}}] = c.VHost
 	}
 	if s := r.out.Results[i].Session; s != nil {

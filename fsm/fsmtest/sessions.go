@@ -13,7 +13,8 @@ import (
 var sessionMakers = map[string]func(l *line) command.Command{
 	"open-session": func(l *line) command.Command {
 		c := &command.SessionOpen{
-			VHost: l.vhost(), Client: l.word(), Conn: l.conn(), Clean: l.flag("clean"), Expiry: l.expiry(), WillDelay: l.option("will-delay", 0),
+			VHost: l.vhost(), Client: l.word(), Conn: l.conn(), Clean: l.flag("clean"), IfFree: l.flag("if-free"),
+			Expiry: l.expiry(), WillDelay: l.option("will-delay", 0),
 		}
 		if text := l.text("will", ""); text != "" {
 			key, body, _ := strings.Cut(text, ":")
@@ -81,7 +82,8 @@ func (g *Generator) session() command.Command {
 		return &command.SessionSave{Conn: ch.Conn, Progress: []byte(g.pick("", "p", "q"))}
 	}
 	c := &command.SessionOpen{
-		VHost: g.vhost(), Client: g.pick("k", "l"), Conn: ch.Conn, Clean: g.chance(10), Expiry: expiry, WillDelay: uint64(g.r.IntN(60)),
+		VHost: g.vhost(), Client: g.pick("k", "l"), Conn: ch.Conn, Clean: g.chance(10), IfFree: g.chance(20),
+		Expiry: expiry, WillDelay: uint64(g.r.IntN(60)),
 	}
 	if g.chance(50) {
 		c.Will = g.publish().Append(nil)

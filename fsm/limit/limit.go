@@ -34,6 +34,11 @@ const (
 	VHosts
 	Users
 	TopicPermissions
+	OfflineQoS0
+	OfflineMessages
+	OfflineSize
+	QoS0Messages
+	QoS0Size
 
 	count
 )
@@ -69,6 +74,12 @@ var All = [count]Definition{
 	VHosts:           {Name: "max_vhosts", Default: 10_000, Min: 1, Max: 1 << 30, Unit: "vhosts"},
 	Users:            {Name: "max_users", Default: 100_000, Min: 1, Max: 1 << 30, Unit: "users"},
 	TopicPermissions: {Name: "max_user_topic_permissions", Default: 1000, Min: 1, Max: 1 << 30, Unit: "topic permissions"},
+
+	OfflineQoS0:     {Name: "mqtt_offline_qos0", Default: 0, Min: 0, Max: 1, Unit: "(0: off, 1: on)"},
+	OfflineMessages: {Name: "max_mqtt_offline_messages", Default: 100_000, Min: 1, Max: 1 << 40, Unit: "messages"},
+	OfflineSize:     {Name: "max_mqtt_offline_size", Default: 64, Min: 1, Max: 1 << 30, Unit: "MiB"},
+	QoS0Messages:    {Name: "max_mqtt_qos0_messages", Default: 1_000_000, Min: 1, Max: 1 << 40, Unit: "messages"},
+	QoS0Size:        {Name: "max_mqtt_qos0_size", Default: 256, Min: 1, Max: 1 << 30, Unit: "MiB"},
 }
 
 // Find returns the limit that a global parameter sets.

@@ -244,6 +244,12 @@ func (c *Consumer) countLive(n int) {
 	if c.Spec.Exclusive {
 		q.exclusive += n
 	}
+	if c.Spec.Subscriber {
+		q.subscribers += n
+	}
+	if c.Spec.AtMostOnce {
+		q.atMostOnce += n
+	}
 }
 
 // Cancel ends the consumer. Its unsettled deliveries stay with the channel. Assign chooses the next

@@ -162,6 +162,7 @@ func (q *Queue) end(at, slot int, reason Reason) {
 	q.unackedB -= size
 	switch {
 	case !q.settings.DeadLetters:
+		q.countDeath(reason)
 		q.remove(at, slot)
 	case q.settings.AtLeastOnce || q.pauses(&q.store.Meter):
 		q.dieLater(q.messages.writable(&q.store.messages, at), slot, size, reason)

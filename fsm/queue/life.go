@@ -330,11 +330,22 @@ func (q *Queue) die(at, slot int, reason Reason, b *meter.Meter) {
 		return
 	}
 	chargeMessage(b, wholeSize(c, slot))
+	q.countDeath(reason)
 	if c.waits.at(slot) != 0 {
 		q.removeDelayed(at, slot)
 		return
 	}
 	q.takeOut(at, slot)
+}
+
+// countDeath counts a message that dies without a dead-letter exchange, unless a client rejected it.
+func (q *Queue) countDeath(reason Reason) {
+	switch reason {
+	case Expired:
+		q.CountDrops(DropExpired, 1)
+	case MaxLen:
+		q.CountDrops(DropMaxLen, 1)
+	}
 }
 
 // AnyDead reports whether TakeDead would return a message.

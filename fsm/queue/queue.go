@@ -26,6 +26,7 @@ type Counters struct {
 	Rejected      uint64 // settled with Reject
 	Requeued      uint64
 	Purged        uint64
+	Dropped       Drops
 }
 
 // A Queue is one queue of a vhost. Only the caller changes Owner, Created and Applied.
@@ -61,6 +62,9 @@ type Queue struct {
 	live      int         // consumers that are not cancelled
 	away      int         // those of them whose client is away: see Channel.Move
 	exclusive int         // those of them that are exclusive
+
+	subscribers int // live consumers of MQTT clients: see subscribers.go
+	atMostOnce  int // those of them with QoS 0
 
 	getters map[*Channel]*getter // their unsettled deliveries of basic.get
 
@@ -506,6 +510,7 @@ func (q *Queue) Delete() int {
 		c.orphan()
 	}
 	q.consumers, q.levels, q.live, q.away = nil, nil, 0, 0
+	q.subscribers, q.atMostOnce = 0, 0
 	q.active, q.rival, q.dedup, q.getters = nil, nil, nil, nil
 	q.dropArrivals()
 	q.keepDying()

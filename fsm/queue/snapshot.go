@@ -156,10 +156,11 @@ func (c *consumerDeclaration) Encode(w *encoding.Writer) {
 }
 
 // list returns the counters in the order of a snapshot.
-func (c *Counters) list() [11]*uint64 {
+func (c *Counters) list() [11 + drops]*uint64 {
 	return [...]*uint64{
 		&c.Published, &c.Delivered, &c.DeliveredAuto, &c.Got, &c.GotAuto, &c.GotEmpty,
 		&c.Redelivered, &c.Acked, &c.Rejected, &c.Requeued, &c.Purged,
+		&c.Dropped[0], &c.Dropped[1], &c.Dropped[2], &c.Dropped[3], &c.Dropped[4],
 	}
 }
 

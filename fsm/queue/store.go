@@ -48,6 +48,10 @@ type Store struct {
 	// ParkedIndex counts the messages that were parked because an index overflowed. It is for metrics,
 	// and not part of a snapshot.
 	ParkedIndex uint64
+	// Dropped adds up the drops of all queues. It is for metrics too.
+	Dropped Drops
+	// FirstDrop may be nil: see Queue.CountDrops.
+	FirstDrop func(*Queue, Drop)
 
 	entry     uint64 // counts entries of the log since the store was made
 	dead      []Dead

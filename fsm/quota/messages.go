@@ -144,6 +144,17 @@ func (a *Account) Tight() bool {
 		a.messagesShare().nearlyFull() || a.memoryShare(a.Index).nearlyFull()
 }
 
+// ShortOfRoom reports whether the vhost has used three quarters of any limit on its messages.
+func (a *Account) ShortOfRoom() bool {
+	disk := Gauge{Used: a.pool.Messages, Limit: a.pool.Ceiling}
+	for _, g := range [...]Gauge{a.messages(), a.index(), a.messagesShare(), a.memoryShare(a.Index), disk} {
+		if g.Used >= g.Limit-g.Limit/4 {
+			return true
+		}
+	}
+	return false
+}
+
 // Describe names the limit of a shortage and its setting.
 func (a *Account) Describe(s Shortage) string {
 	switch s {

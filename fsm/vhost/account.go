@@ -19,10 +19,12 @@ func copies(m *command.Message, n int) quota.Load {
 // loadOf returns what a plan adds to the account. hidden is the number of further copies, in hidden
 // queues.
 func (v *VHost) loadOf(to *plan, m *command.Message, hidden int) quota.Load {
-	l := copies(m, len(to.queues)+len(to.recent)+hidden)
+	l := copies(m, len(to.queues)-to.unkept+len(to.recent)+hidden)
 	if !v.Account.HasIndexRoom(l.Index) {
 		for _, q := range to.queues {
-			l.Index += q.IndexGrowth(m) - queue.MaxIndexGrowth
+			if _, discards := q.Discards(m.Properties, &v.Limits); to.unkept == 0 || !discards {
+				l.Index += q.IndexGrowth(m) - queue.MaxIndexGrowth
+			}
 		}
 	}
 	return l

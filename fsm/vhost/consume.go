@@ -51,6 +51,21 @@ func (v *VHost) Left(c *queue.Consumer) {
 	}
 }
 
+// Away releases what an MQTT client that has left must not keep: deliveries that other members of a
+// shared subscription can take, and the backlog of its QoS 0 subscriptions.
+func (v *VHost) Away(ch *queue.Channel) {
+	if ch.HoldsShared() {
+		v.Start(Job{Kind: RequeueShared, Owner: ch.Owner})
+	}
+	ch.EachConsumer(func(c *queue.Consumer) {
+		if q := c.Queue; v.Limits[limit.OfflineQoS0] == 0 && v.queues[q.Spec.Name] == q && q.Abandoned() {
+			n, ends := q.Purgeable()
+			q.CountDrops(queue.DropOfflineQoS0, n)
+			v.Start(Job{Kind: Purge, Name: q.Spec.Name, Numbers: ends})
+		}
+	})
+}
+
 func (v *VHost) get(epoch uint64, c *command.Get, r *command.Result) *command.Error {
 	q, err := v.findQueue(epoch, c.Conn, c.Queue)
 	if err != nil {

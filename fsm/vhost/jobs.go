@@ -36,6 +36,8 @@ const (
 	DeleteExclusive
 	CloseChannels
 
+	RequeueShared // the deliveries of the channel Owner, from the ordinal From: see queue.Channel.RequeueShared
+
 	jobKinds
 )
 
@@ -168,6 +170,12 @@ func (v *VHost) advance(j *Job) bool {
 		done := true
 		if q := v.queues[j.Name]; q != nil {
 			j.From, done = q.Purge(j.From, j.Numbers)
+		}
+		return done
+	case RequeueShared:
+		done := true
+		if ch := v.Channel(j.Owner); ch != nil {
+			j.From, done = ch.RequeueShared(j.From)
 		}
 		return done
 	default:

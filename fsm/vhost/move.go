@@ -71,7 +71,7 @@ func (w *mover) step(n uint64, msg *command.Message) queue.Step {
 		return queue.Leave
 	}
 	msg, to := w.destinations(&p, msg, values)
-	w.routes = p.queues
+	w.routes, to.unkept = p.queues, 0 // no queue discards what an operator moves
 	if !p.finish() || len(to.queues) == 0 {
 		w.r.Kept++
 		return queue.Leave

@@ -20,6 +20,7 @@ import (
 type plan struct {
 	queues []*queue.Queue
 	recent []topology.Exchange // keep it in their history
+	unkept int                 // of queues: those that will discard it, and need no room
 	delay  int64               // milliseconds until it is routed; then it has no destinations yet
 }
 
@@ -120,6 +121,10 @@ func (p *planner) route(m *topology.Message, values int) plan {
 	for _, name := range p.names {
 		q := p.VHost.queues[name]
 		p.queues = append(p.queues, q)
+		if _, discards := q.Discards(m.Properties, &p.Limits); discards {
+			to.unkept++
+			continue
+		}
 		if len(p.queues) > fewCopies || p.several {
 			p.reserveIndex(q, m.Properties)
 		}

@@ -99,8 +99,12 @@ func (v *VHost) enqueue(c *command.Publish, to *plan, r *command.Result, checked
 	return routed
 }
 
-// push appends a message to a queue, unless the queue drops it as a duplicate.
+// push appends a message to a queue, unless the queue discards it or drops it as a duplicate.
 func (v *VHost) push(q *queue.Queue, msg *command.Message, ttl int64, k *dedupKey) {
+	if why, discards := q.Discards(msg.Properties, &v.Limits); discards {
+		q.CountDrops(why, 1)
+		return
+	}
 	d := q.Dedup()
 	if d == nil || !k.read(msg.Properties) {
 		q.Push(msg, ttl)

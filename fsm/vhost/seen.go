@@ -12,6 +12,7 @@ type Seen struct {
 	// Messages that were parked, by the limit that they exceeded: limit.CommandCost or a limit on
 	// shape, limit.DeathHistory, limit.DeadLetterCopies, limit.IndexMemory.
 	ParkedCost, ParkedHistory, ParkedCopies, ParkedIndex uint64
+	Dropped                                              queue.Drops // without a dead-letter exchange
 
 	TooCostly    uint64 // publishes and transactions that exceeded limit.CommandCost
 	ShortReplays uint64 // new bindings that got only the newest part of a history

@@ -88,6 +88,9 @@ type Callbacks interface {
 
 // NewShared returns the Shared of a machine that has applied no entry.
 func NewShared(c Callbacks, store *queue.Store) *Shared {
+	store.FirstDrop = func(q *queue.Queue, why queue.Drop) {
+		c.Effect(command.Effect{Kind: command.EffectFirstDrop, Tag: q.Spec.VHost, Queue: q.Spec.Name, Nonce: uint64(why)})
+	}
 	return &Shared{Callbacks: c, Store: store, Meter: &store.Meter, Pool: quota.Pool{Ceiling: quota.Unlimited}, busy: make(map[string]*Jobs)}
 }
 

@@ -101,7 +101,7 @@ func (g *Registry[S]) Dispatch(epoch uint64, waiters []command.Waiter, results [
 
 func (g *Registry[S]) deliver(epoch uint64, e *command.Effect) {
 	switch e.Kind {
-	case command.EffectDeliver, command.EffectCancel, command.EffectOverdue, command.EffectSessionTaken:
+	case command.EffectDeliver, command.EffectCancel, command.EffectOverdue, command.EffectSessionTaken, command.EffectSessionWanted:
 	default:
 		return
 	}

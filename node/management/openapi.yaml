@@ -2745,6 +2745,10 @@ components:
         client_properties: {type: object}
         user_provided_name: {type: string}
         send_pend: {type: integer}
+        messages_dropped_by_reason:
+          type: object
+          description: Messages not sent to an MQTT client. The reasons are too_large, invalid_topic, not_permitted and qos2_redelivery.
+          additionalProperties: {type: integer}
         connected_at: {type: integer}
         recv_oct: {type: integer}
         recv_oct_details: {$ref: '#/components/schemas/Details'}
@@ -2884,6 +2888,11 @@ components:
         messages_unacknowledged: {type: integer}
         messages_parked: {type: integer}
         messages_delayed: {type: integer}
+        messages_dropped: {type: integer, description: Messages that expired or exceeded a limit and were not dead-lettered.}
+        messages_dropped_by_reason:
+          type: object
+          description: The reasons are offline_qos0, offline_limit, slow_client, expired and maxlen.
+          additionalProperties: {type: integer}
         messages_persistent: {type: integer}
         messages_ram: {type: integer}
         message_bytes: {type: integer}

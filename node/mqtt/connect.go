@@ -194,7 +194,7 @@ func (c *connection) open(m *mqtt.Connect, assigned bool) error {
 	c.channel = c.s.OnlyChannel()
 	c.known = true
 	c.setTimer(c.cfg.HandshakeTimeout)
-	c.call(cmd, func(r *command.Result) { c.sessionOpened(r, ack) })
+	c.openSession(cmd, func(r *command.Result) { c.sessionOpened(r, ack) })
 	c.s.OnWake(c.wake)
 	return nil
 }

@@ -68,6 +68,7 @@ type connection struct {
 	timer      *time.Timer // limits the time in some states
 	stopWatch  func() bool // the connection no longer waits for the node to stop
 	opened     bool        // has been in stateRunning
+	ending     bool        // see drain
 	hungUp     bool        // everything is written
 	awaitsRoom bool        // a goroutine waits for room
 
@@ -298,7 +299,9 @@ func (c *connection) write(w *buffer.Writer) {
 	c.turn.Lock()
 	defer c.turn.Unlock()
 	c.out.written(w, err)
-	if err != nil && c.state != stateEnded {
+	if err != nil && c.state == stateRunning {
+		c.drain(func() { c.lost(err) })
+	} else if err != nil && c.state != stateEnded {
 		c.lost(err)
 	}
 	c.work()

@@ -61,8 +61,13 @@ func (c *connection) raiseCredit(k *consumer) {
 func (c *connection) send(k *consumer, n *session.Notice, again bool) (awaits bool) {
 	r := c.parse(n.Message, n.Expires)
 	m := mqtt.Publish{Topic: r.topic, Dup: again, Retain: r.retained, Properties: r.properties}
-	matches := mqtt.IsTopic(r.topic) && c.match(k, &r, &m)
+	if !mqtt.IsTopic(r.topic) {
+		c.dropped(session.CountInvalidTopic, r.topic)
+		return false
+	}
+	matches := c.match(k, &r, &m)
 	if isStatistic(r.topic) || !r.subscribed && !c.mayRead(k.queue, n.Message, &r) {
+		c.dropped(session.CountNotPermitted, r.topic)
 		return false
 	}
 	if qos := c.sentQoS[n.Ordinal]; qos > 0 {
@@ -76,6 +81,7 @@ func (c *connection) send(k *consumer, n *session.Notice, again bool) (awaits bo
 	if m.QoS == 2 && k.only != nil && n.Redelivered && !again {
 		// Another member of the shared subscription may have it. This one must not get it
 		// (MQTT-4.8.2-5).
+		c.dropped(session.CountQoS2Redelivery, r.topic)
 		return false
 	}
 	if m.QoS > 0 {
@@ -110,6 +116,7 @@ func (c *connection) send(k *consumer, n *session.Notice, again bool) (awaits bo
 func (c *connection) writeMessage(m *mqtt.Publish, body []byte) bool {
 	size := m.Size(c.version, len(body))
 	if size > c.most {
+		c.dropped(session.CountTooLarge, m.Topic)
 		return false
 	}
 	if c.aliases.most > 0 && size+aliasSize <= c.most {
@@ -119,6 +126,23 @@ func (c *connection) writeMessage(m *mqtt.Publish, body []byte) bool {
 	w.Set(m.AppendStart(w.Buf(), c.version, len(body)))
 	w.Body(body, len(body))
 	return true
+}
+
+// dropped counts a message that the client does not get, and logs the first one of each reason.
+func (c *connection) dropped(why session.Count, topic []byte) {
+	if c.channel.Counts[why] == 0 {
+		c.log.Warn("message not sent to the client; further drops are only counted", "reason", why.String(), "topic", string(topic[:min(len(topic), maxShort)]))
+	}
+	c.channel.Count(why, 1)
+}
+
+// drops returns the counts of dropped, by reason.
+func (c *connection) drops() map[string]uint64 {
+	all := make(map[string]uint64)
+	for _, why := range [...]session.Count{session.CountTooLarge, session.CountInvalidTopic, session.CountNotPermitted, session.CountQoS2Redelivery} {
+		all[why.String()] = c.channel.Counts[why]
+	}
+	return all
 }
 
 // match finds the subscriptions that a message is for, and reports whether the client gets it. It

@@ -10,6 +10,7 @@ import (
 func (c *connection) info() status.Connection {
 	i := c.s.Describe()
 	i.State, i.Timeout, i.SendPending = c.stateName(), int(c.keepAlive/time.Second), c.out.buffered()
+	i.Dropped = c.drops()
 	i.AuthMechanism = "none"
 	i.ClientProperties = map[string]any{"client_id": c.client}
 	if len(c.properties) > 0 {

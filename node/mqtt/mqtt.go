@@ -56,6 +56,8 @@ type State interface {
 	Unsettled(of command.Channel, after uint64, most int) ([]command.Effect, error)
 	// Limits returns the limits in force.
 	Limits() limit.Values
+	// Connected reports whether a connection has the session of a client.
+	Connected(vhost, client string) bool
 	// Bindings returns the bindings of a queue.
 	Bindings(vhost, queue string) []topology.Binding
 	// Retained returns retained messages: see fsm.Machine.Retained.

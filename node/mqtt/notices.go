@@ -37,7 +37,7 @@ func (c *connection) handleNotices() {
 
 // stalled reports whether no delivery can be sent to the client now.
 func (c *connection) stalled() bool {
-	return c.s.Behind.Load() || c.state == stateRunning && (c.out.full() || c.unacked.full(c.channel.LastReceived()))
+	return c.s.Behind.Load() || c.state == stateRunning && (c.out.full() || c.out.err != nil || c.unacked.full(c.channel.LastReceived()))
 }
 
 func (c *connection) notice(n *session.Notice) {
@@ -59,7 +59,7 @@ func (c *connection) notice(n *session.Notice) {
 			c.force(mqtt.AdministrativeAction, "an operator ended the session")
 			break
 		}
-		c.force(mqtt.SessionTakenOver, "another connection has taken over the client identifier")
+		c.takenOver()
 	case session.EpochLost:
 		c.s.NextEpoch()
 		c.force(mqtt.ServerBusy, "the node was removed from the cluster: reconnect")
@@ -139,6 +139,9 @@ func (c *connection) handleRequests(r session.Requests) {
 	if r.Count && !c.counted && c.state < stateLeaving {
 		c.counted, c.known = true, true
 		c.tell(&command.ConnectionOpen{Conn: c.s.ID, VHost: c.vhost, User: c.user, Existing: true})
+	}
+	if r.HandOver {
+		c.drain(c.takenOver)
 	}
 	if r.Close != nil {
 		code := mqtt.AdministrativeAction

@@ -16,7 +16,7 @@ import (
 // no word for, and only messages that need them have them.
 const (
 	headerTopic         = "x-mqtt-topic"          // see isUnusual; also with headerClient
-	headerQoS           = "x-mqtt-publish-qos"    // only 2: the delivery mode tells 0 and 1
+	headerQoS           = command.HeaderQoS       // only 2: the delivery mode tells 0 and 1
 	headerRetain        = "x-mqtt-retain"         // as published
 	headerRetained      = "x-mqtt-retained"       // sequence of a message for a new subscription
 	headerClient        = "x-mqtt-client-id"      // of the publisher, if it has a subscription with No Local

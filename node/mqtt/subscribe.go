@@ -3,6 +3,7 @@ package mqtt
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -66,9 +67,6 @@ func tagOf(s *subscription) string {
 	}
 	return tagQoS0
 }
-
-// A client that reads too slowly for messages with QoS 0 loses the oldest.
-const maxQoS0Messages, maxQoS0Bytes = 10_000, 2 << 20
 
 // queueName is the name that RabbitMQ gives the queue.
 func (c *connection) queueName(tag string) string { return "mqtt-subscription-" + c.client + tag }
@@ -341,10 +339,7 @@ func (c *connection) consume(s *subscription, queue string) *consumer {
 		declare.Exclusive = c.expiry == 0
 	}
 	if k.tag == tagQoS0 {
-		declare.Args = wire.Table{
-			{Name: "x-max-length", Value: int64(maxQoS0Messages)}, {Name: "x-max-length-bytes", Value: int64(maxQoS0Bytes)},
-			{Name: "x-overflow", Value: "drop-head"}, {Name: "x-yields-to", Value: c.queueName(tagQoS1)},
-		}
+		declare.Args = wire.Table{{Name: "x-yields-to", Value: c.queueName(tagQoS1)}}
 	}
 	k.window = c.newWindow(k.tag)
 	if len(c.consumers) == 0 {
@@ -361,16 +356,23 @@ func (c *connection) consume(s *subscription, queue string) *consumer {
 	c.call(declare, done)
 	c.call(&command.Consume{
 		VHost: c.vhost, Channel: c.channel.ID(), Queue: queue, Tag: k.tag, NoAck: k.tag == tagQoS0, Limit: k.window.Limit,
-		ByteLimit: k.window.ByteLimit,
+		ByteLimit: k.window.ByteLimit, Subscriber: true, Shared: s.shared(), AtMostOnce: s.QoS == 0, ExactlyOnce: s.shared() && s.QoS == 2,
 	}, done)
 	return k
 }
 
 func (c *connection) newWindow(tag string) session.Window {
-	if tag == tagQoS0 {
+	switch tag {
+	case tagQoS0:
 		return c.s.NewWindow(0)
+	case tagQoS1:
+		return c.s.NewWindow(c.prefetch)
 	}
-	return c.s.NewWindow(c.prefetch)
+	// With a small first window, the first member of a shared subscription to raise it would get the
+	// rest of a burst. The prefetch and the window's bytes bound the deliveries.
+	w := c.s.NewWindow(c.prefetch)
+	w.Limit = math.MaxUint64
+	return w
 }
 
 // limitUnsettled tells the machine how many deliveries the client accepts without acknowledging

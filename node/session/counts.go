@@ -27,13 +27,19 @@ const (
 
 	CountDeliveredStream // part of CountDelivered: from streams
 	CountAckedStream     // part of CountAcked
-	counts               // how many there are
+
+	CountTooLarge       // deliveries dropped: larger than the client accepts
+	CountInvalidTopic   // the same: the routing key is no MQTT topic
+	CountNotPermitted   // the same: the client may not read the topic
+	CountQoS2Redelivery // the same: another member of a shared subscription may have the message
+	counts              // how many there are
 )
 
 var countNames = [counts]string{
 	"publish", "publish_checked", "confirm", "return_unroutable", "drop_unroutable", "deliver", "deliver_no_ack",
 	"get", "get_no_ack", "get_empty", "redeliver", "ack",
 	"deliver_stream", "ack_stream",
+	"too_large", "invalid_topic", "not_permitted", "qos2_redelivery",
 }
 
 // String returns the count's name in the HTTP API. RabbitMQ has no names for counts that are part of

@@ -72,6 +72,7 @@ type Requests struct {
 	Blocked   *string // why publishers are blocked; empty: they are not; nil: no change
 	CheckUser bool    // close the connection if its user is deleted
 	Count     bool    // see Session.Count
+	HandOver  bool    // a newer connection of the client waits for its session
 	infos     []chan<- status.Connection
 }
 
@@ -240,6 +241,8 @@ func (s *Session) Effect(e *command.Effect) {
 		s.inbox.add(Notice{Kind: Overdue, Number: e.To.Number, Tag: e.Tag, Timeout: e.Nonce})
 	case command.EffectSessionTaken:
 		s.inbox.add(Notice{Kind: Taken, Tag: e.Tag})
+	case command.EffectSessionWanted: // a request, because notices wait for a client that does not read
+		s.inbox.ask(func(r *Requests) { r.HandOver = true })
 	}
 }
 

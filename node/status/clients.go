@@ -62,9 +62,12 @@ type Connection struct {
 	SentBytes        uint64         `json:"send_oct"`
 	SentPackets      uint64         `json:"send_cnt"`
 	Rates            TrafficRates   `json:"rates"`
-	SendPending      int            `json:"send_pend"`    // bytes
-	ConnectedAt      int64          `json:"connected_at"` // milliseconds since the Unix epoch
-	ChannelInfos     []Channel      `json:"channel_infos"`
+	SendPending      int            `json:"send_pend"` // bytes
+
+	Dropped map[string]uint64 `json:"messages_dropped_by_reason,omitempty"` // deliveries to an MQTT client
+
+	ConnectedAt  int64     `json:"connected_at"` // milliseconds since the Unix epoch
+	ChannelInfos []Channel `json:"channel_infos"`
 }
 
 // Channel describes an AMQP channel.

@@ -1,7 +1,9 @@
 package metrics
 
 import (
+	"maps"
 	"math"
+	"slices"
 	"strconv"
 
 	"warren/fsm/limit"
@@ -15,6 +17,9 @@ var globalFamilies = []family{globalFamily, deadLetterFamily, sizeFamily}
 var (
 	amqp091    = []string{"protocol", "amqp091"}
 	deadLetter = []string{"queue_type", "rabbit_quorum_queue", "dead_letter_strategy", "at_least_once"}
+
+	noDeadLetter = []string{"queue_type", "rabbit_quorum_queue", "dead_letter_strategy", "disabled"}
+	mqttQoS0     = []string{"queue_type", "rabbit_mqtt_qos0_queue", "dead_letter_strategy", "disabled"}
 )
 
 func globalFamily(s *scrape) {
@@ -60,6 +65,20 @@ func deadLetterFamily(s *scrape) {
 	s.counter("global_messages_dead_lettered_delivery_limit_total", help, seen.TooOften, deadLetter...)
 	s.counter("global_messages_dead_lettered_confirmed_total", "Messages that reached their dead-letter queues: all, in the same step",
 		seen.MaxLen+seen.Expired+seen.Rejected+seen.TooOften, deadLetter...)
+	drops := seen.Dropped.Named()
+	const lost = "Messages that a queue dropped without a dead-letter exchange, by the reason; on the leader only"
+	s.counter("global_messages_dead_lettered_maxlen_total", lost, drops["maxlen"], noDeadLetter...)
+	s.counter("global_messages_dead_lettered_maxlen_total", lost, drops["slow_client"], mqttQoS0...)
+	s.counter("global_messages_dead_lettered_expired_total", lost, drops["expired"], noDeadLetter...)
+	const dropped = "Messages dropped on purpose, by the reason: in queues (on the leader only), and for this node's MQTT clients"
+	for _, n := range s.Node.CountedBy() {
+		for _, why := range [...]string{"too_large", "invalid_topic", "not_permitted", "qos2_redelivery"} {
+			drops[why] += n[why]
+		}
+	}
+	for _, why := range slices.Sorted(maps.Keys(drops)) {
+		s.counter("global_messages_dropped_total", dropped, drops[why], "reason", why)
+	}
 	const parked = "Messages that were parked because they exceeded a limit, by the limit; on the leader only"
 	s.counter("global_messages_parked_total", parked, seen.ParkedCost, "limit", limit.All[limit.CommandCost].Name)
 	s.counter("global_messages_parked_total", parked, seen.ParkedHistory, "limit", limit.All[limit.DeathHistory].Name)

@@ -72,6 +72,7 @@ var queueDeliveries = []queueColumn{
 	{counter, "queue_get_empty_total", "basic.get on an empty queue", func(q *fsm.QueueStats) uint64 { return q.GotEmpty }},
 	{counter, "queue_messages_redelivered_total", "Messages delivered not for the first time", func(q *fsm.QueueStats) uint64 { return q.Redelivered }},
 	{counter, "queue_messages_acked_total", "Messages acknowledged", func(q *fsm.QueueStats) uint64 { return q.Acked }},
+	{counter, "queue_messages_dropped_total", "Messages that expired or exceeded a limit, and were not dead-lettered", func(q *fsm.QueueStats) uint64 { return q.Dropped.Total() }},
 }
 
 // queueFamily adds metrics for each queue that the request asks for, on the leader.

@@ -108,6 +108,8 @@ var queueFields = []queueField{
 	{name: "message_bytes_ram", live: true, of: func(*queueView) any { return 0 }},
 	{name: "messages_parked", live: true, of: func(v *queueView) any { return v.Parked }},
 	{name: "messages_delayed", live: true, of: func(v *queueView) any { return v.Delayed }},
+	{name: "messages_dropped", live: true, of: func(v *queueView) any { return v.Dropped.Total() }},
+	{name: "messages_dropped_by_reason", live: true, of: func(v *queueView) any { return v.Dropped.Named() }},
 	// All messages are persistent, because all are in the log.
 	{name: "messages_persistent", live: true, of: func(v *queueView) any { return v.Messages() }},
 	{name: "message_bytes_persistent", live: true, of: func(v *queueView) any { return v.Bytes() }},

@@ -40,6 +40,9 @@ func addSeen(sum, now, before *fsm.Seen) {
 	sum.ParkedHistory += growth(now.ParkedHistory, before.ParkedHistory)
 	sum.ParkedIndex += growth(now.ParkedIndex, before.ParkedIndex)
 	sum.ParkedCopies += growth(now.ParkedCopies, before.ParkedCopies)
+	for why := range sum.Dropped {
+		sum.Dropped[why] += growth(now.Dropped[why], before.Dropped[why])
+	}
 	sum.TooCostly += growth(now.TooCostly, before.TooCostly)
 	sum.ShortReplays += growth(now.ShortReplays, before.ShortReplays)
 }

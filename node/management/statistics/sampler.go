@@ -101,6 +101,7 @@ func (s *Sampler) Led() Led {
 	c := &led.Queues.Counters
 	c.Published, c.Delivered, c.DeliveredAuto, c.Got = q[0], q[1], q[2], q[3]
 	c.GotAuto, c.GotEmpty, c.Redelivered, c.Acked = q[4], q[5], q[6], q[7]
+	c.Dropped = l.Dropped
 	return led
 }
 
