@@ -67,6 +67,8 @@ func (q *Queue) Browse(from uint64, states State, most int) *Window {
 		}
 		return w
 	}
+	most = min(most, windowMessages, q.messages.count)
+	w.list = make([]Browsed, 0, most)
 	skipped, bytes := 0, 0
 	for _, c := range q.messages.chunks[q.messages.find(from):] {
 		for slot := c.present.next(int(max(from, c.base) - c.base)); slot < chunkSize; slot = c.present.next(slot + 1) {
@@ -84,7 +86,7 @@ func (q *Queue) Browse(from uint64, states State, most int) *Window {
 					more = int(record.Size)
 				}
 			}
-			if skipped == windowSkipped || len(w.list) == min(most, windowMessages) || more > 0 && bytes >= windowBytes {
+			if skipped == windowSkipped || len(w.list) == most || more > 0 && bytes >= windowBytes {
 				w.next = n
 				return w
 			}
@@ -105,28 +107,30 @@ func (w *Window) wallTime(ms int64) int64 {
 }
 
 // Read returns the messages, and the sequence at which to continue, or 0 at the end of the queue.
-// Call it once. The error is an *Unreadable; a new window may avoid it, because a snapshot can
-// remove records meanwhile.
+// Call it once, and copy what you keep: a message holds its whole record in memory. The error is an
+// *Unreadable; a new window may avoid it, because a snapshot can remove records meanwhile.
 func (w *Window) Read() (all []Browsed, next uint64, err error) {
 	if w.stream != nil {
 		return w.readStream()
 	}
 	var open command.Record
-	var in *scan
+	var in scan
+	away := make([]command.Message, 0, len(w.records))
 	for i := range w.list {
 		b := &w.list[i]
 		if b.Message != nil {
 			continue
 		}
-		if record := w.records[0]; in == nil || record != open {
+		if record := w.records[len(away)]; len(away) == 0 || record != open {
 			data, err := w.disk.Share(record)
 			if err != nil {
 				return nil, 0, &Unreadable{Queue: w.name, Err: err}
 			}
-			open, in = record, &scan{all: data, rest: data}
+			open, in = record, scan{all: data, rest: data}
 		}
-		w.records = w.records[1:]
-		if b.Message, err = in.find(int(b.Sequence % chunkSize)); err != nil {
+		away = append(away, command.Message{})
+		b.Message = &away[len(away)-1]
+		if err := in.seek(int(b.Sequence%chunkSize), b.Message); err != nil {
 			return nil, 0, &Unreadable{Queue: w.name, Err: fmt.Errorf("%w in %+v", err, open)}
 		}
 	}
@@ -226,28 +230,35 @@ type scan struct {
 	passed    int // slots below this are not in rest
 }
 
+// find returns the message of a slot. A small one is a copy, so that it does not keep its whole
+// record in memory.
 func (s *scan) find(slot int) (*command.Message, error) {
+	m := new(command.Message)
+	if err := s.seek(slot, m); err != nil {
+		return nil, err
+	}
+	if 2*m.Size() <= len(s.all) {
+		own := make([]byte, 0, len(m.Key)+len(m.Properties)+len(m.Body))
+		m.Key, own = keep(own, m.Key)
+		m.Properties, own = keep(own, m.Properties)
+		m.Body, _ = keep(own, m.Body)
+	}
+	return m, nil
+}
+
+// seek decodes the message of a slot into m, whose slices alias the record.
+func (s *scan) seek(slot int, m *command.Message) error {
 	if slot < s.passed {
 		s.rest, s.passed = s.all, 0
 	}
-	m := new(command.Message)
 	for len(s.rest) > 0 && s.passed <= slot {
 		n, rest, err := decodeMessage(s.rest, m)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		s.rest, s.passed = rest, int(n)+1
-		if int(n) == slot {
-			if 2*m.Size() > len(s.all) { // most of its record: readers share the bytes
-				return m, nil
-			}
-			// A small message must not keep its whole record in memory.
-			own := make([]byte, 0, len(m.Key)+len(m.Properties)+len(m.Body))
-			m.Key, own = keep(own, m.Key)
-			m.Properties, own = keep(own, m.Properties)
-			m.Body, _ = keep(own, m.Body)
-			return m, nil
+		if s.rest, s.passed = rest, int(n)+1; int(n) == slot {
+			return nil
 		}
 	}
-	return nil, fmt.Errorf("%w: message %d is not there", errRecord, slot)
+	return fmt.Errorf("%w: message %d is not there", errRecord, slot)
 }

@@ -1,6 +1,7 @@
 package request
 
 import (
+	"runtime"
 	"slices"
 
 	"warren/fsm"
@@ -30,6 +31,7 @@ func (c *Call) ReadMessages(q *MessageQuery) (found Messages, err error) {
 		if err := c.router.searches.acquire(c.R.Context(), c.held.client, 1, false); err != nil {
 			return found, err
 		}
+		defer runtime.Gosched() // else clients wait for the scheduler's 10 ms
 		defer c.router.searches.release(c.held.client, 1)
 	}
 	for range 3 { // a snapshot may remove a record before it is read
