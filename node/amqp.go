@@ -145,6 +145,8 @@ func (n *Node) amqpSettings() amqp.Settings {
 		Heartbeat:        tuned.Heartbeat,
 		HandshakeTimeout: tuned.HandshakeTimeout,
 		MaxMessageSize:   n.cfg.MaxMessageSize,
+		Prefetch:         n.cfg.DefaultPrefetch,
+		Mechanisms:       n.cfg.AuthMechanisms,
 		AnonymousUser:    n.cfg.AnonymousUser,
 		AnonymousPass:    n.cfg.AnonymousPass,
 		Version:          n.cfg.Version,

@@ -34,6 +34,7 @@ func (n *Node) managementConfig() management.Config {
 
 		MaxMessageSize: n.cfg.MaxMessageSize,
 		ConnectionMax:  n.cfg.ConnectionMax,
+		PerObject:      n.cfg.MetricsPerObject,
 		TargetSize:     func() int { return int(n.targetSize.Load()) },
 		Settings:       n.cfg.Settings,
 		Stop:           n.cfg.Stop,
@@ -257,7 +258,11 @@ func (b broker) Propose(ctx context.Context, cmd command.Command) (command.Resul
 			return command.Result{Err: refusal}, nil
 		}
 	}
-	return b.proposeIn(ctx, b.proposer.Lane(b.originOf(cmd)), cmd)
+	lane := b.proposer.Lane(b.originOf(cmd))
+	if put, ok := cmd.(*command.VHostPut); ok && !put.IfThere {
+		return b.putVHost(ctx, lane, put)
+	}
+	return b.proposeIn(ctx, lane, cmd)
 }
 
 // Lanes of connections have lower numbers than these.

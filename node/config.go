@@ -11,6 +11,7 @@ import (
 	"warren/node/alarm"
 	"warren/node/certs"
 	"warren/node/datadir"
+	"warren/node/defaults"
 	"warren/node/direct"
 	"warren/node/statefulset"
 )
@@ -35,7 +36,8 @@ type Config struct {
 
 	ClusterSecrets []string // see cluster.Config.Secrets
 
-	MetricsAddr string // for Prometheus; default: only /metrics at HTTPAddr
+	MetricsAddr      string // for Prometheus; default: only /metrics at HTTPAddr
+	MetricsPerObject bool   // /metrics at MetricsAddr has a series for each queue, connection and channel
 
 	ProxyProtocol  []string       // ports that accept a PROXY header, with or without TLS: amqp, mqtt, web-mqtt, http
 	ProxyTrusted   []netip.Prefix // the peers that may send one
@@ -56,20 +58,28 @@ type Config struct {
 	AnonymousUser string // user of ANONYMOUS logins; empty: the mechanism is not offered
 	AnonymousPass string
 
+	DefaultUserTags []string     // nil: administrator
+	AuthMechanisms  []string     // offered to AMQP clients; default: all
+	VHostDefaults   defaults.Set // for the vhosts that this node creates
+
 	MQTT            MQTT // settings of the protocol
-	NoAnonymousMQTT bool // refuse MQTT clients without a user name, unless AnonymousUser is set
+	NoAnonymousMQTT bool // refuse MQTT clients without a user name
+	NoMQTTCertLogin bool // a client certificate does not log in an MQTT client
 
 	DefaultVHost  string   // of a new cluster; default "/"
 	Definitions   string   // file that is imported at each start, before clients are served; default: none
 	LoopbackUsers []string // may only connect from this machine; nil: guest
 
+	DefinitionsIfChanged bool // skip Definitions if the cluster imported the same file last time
+
 	FrameMax          int // bytes, default 131072
 	ChannelMax        int // default 2047
 	ConsumerMax       int // consumers of a channel; 0: no limit
+	DefaultPrefetch   int // of consumers on a channel without basic.qos; 0: no limit
 	ConnectionMax     int // AMQP connections open at once on this node; 0: no limit
 	ChannelMaxPerNode int // channels open at once on this node; 0: no limit
 
-	Heartbeat        time.Duration // suggested to clients; default 60 s
+	Heartbeat        time.Duration // suggested to clients; default 60 s, negative: none
 	HandshakeTimeout time.Duration // default 10 s
 	MaxMessageSize   int           // bytes, default 16 MiB
 	ConsumerTimeout  time.Duration // acknowledgement timeout of the cluster; 0: no change; below 0: none
@@ -169,6 +179,9 @@ func (c Config) withDefaults() Config {
 	def(&c.SegmentBytes, DefaultSegmentBytes)
 	def(&c.MemoryWatermark, Watermark{Fraction: DefaultMemoryWatermark})
 	def(&c.DiskFreeLimit, DefaultDiskFreeLimit)
+	if c.DefaultUserTags == nil {
+		c.DefaultUserTags = []string{administrator}
+	}
 	if c.LoopbackUsers == nil {
 		c.LoopbackUsers = []string{DefaultUser}
 	}

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"warren/fsm"
 	"warren/fsm/access"
 	"warren/fsm/command"
+	"warren/node/defaults"
 )
 
 // A new cluster needs its first vhost, its first user, a name and an id. Each node proposes what is
@@ -37,7 +39,7 @@ func (n *Node) ensure(ctx context.Context, missing func() (command.Command, erro
 			continue // to see the result
 		}
 		if ctx.Err() == nil {
-			n.log.Warn("cannot set up the cluster, retrying", "err", err)
+			n.log.Warn("cannot apply settings to the cluster, retrying", "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -46,7 +48,8 @@ func (n *Node) ensure(ctx context.Context, missing func() (command.Command, erro
 	}
 }
 
-// seed creates the first vhost.
+// seed creates the first vhost. Every node applies its defaults until the cluster has its first user,
+// so a crash in between loses none.
 func (n *Node) seed(ctx context.Context) {
 	n.ensure(ctx, func() (cmd command.Command, _ error) {
 		n.replica.View(func(m *fsm.Machine) {
@@ -56,6 +59,11 @@ func (n *Node) seed(ctx context.Context) {
 		})
 		return cmd, nil
 	})
+	var isNew bool
+	n.replica.View(func(m *fsm.Machine) { isNew = !m.Access().Begun() && m.HasVHost(n.cfg.DefaultVHost) })
+	if isNew {
+		n.applyDefaults(ctx, n.cfg.DefaultVHost)
+	}
 }
 
 const administrator = "administrator"
@@ -70,8 +78,11 @@ func (n *Node) makeFirstUser(ctx context.Context) {
 		if begun {
 			return nil, nil
 		}
-		first := &command.AccessInit{User: n.cfg.DefaultUser, Tags: []string{administrator}, VHost: n.cfg.DefaultVHost}
-		at := slices.IndexFunc(loaded, func(u access.User) bool { return slices.Contains(u.Tags, administrator) })
+		first := &command.AccessInit{User: n.cfg.DefaultUser, Tags: n.cfg.DefaultUserTags, VHost: n.cfg.DefaultVHost}
+		at := slices.IndexFunc(loaded, func(u access.User) bool {
+			isDefault := slices.ContainsFunc(n.cfg.VHostDefaults.Users, func(d defaults.User) bool { return d.Name == u.Name })
+			return slices.Contains(u.Tags, administrator) && !isDefault
+		})
 		if at >= 0 {
 			first.User = loaded[at].Name // keeps its password
 			return first, nil
@@ -143,14 +154,29 @@ func (n *Node) setGlobal(ctx context.Context, name, value string) {
 	})
 }
 
+// definitionsHash is the global parameter with the SHA-256 of the last file that a node imported at
+// its start. Exports omit it, because of its prefix.
+const definitionsHash = "internal_definitions_hash"
+
 // loadDefinitions imports the file of definitions that the settings name.
 func (n *Node) loadDefinitions(ctx context.Context) error {
 	if n.cfg.Definitions == "" {
 		return nil
 	}
 	file, err := os.ReadFile(n.cfg.Definitions)
+	sum := fmt.Sprintf(`"%x"`, sha256.Sum256(file))
+	if last, _ := n.globalParameter(definitionsHash); err == nil && n.cfg.DefinitionsIfChanged && last == sum {
+		n.log.Info("definitions unchanged, import skipped", "file", n.cfg.Definitions)
+		return nil
+	}
 	if err == nil {
 		err = n.api.Import(ctx, file)
+	}
+	if err == nil && n.cfg.DefinitionsIfChanged {
+		n.ensure(ctx, func() (command.Command, error) {
+			_, err := broker{n}.Propose(ctx, &command.GlobalParameterPut{Name: definitionsHash, Value: sum})
+			return nil, err
+		})
 	}
 	if err != nil && ctx.Err() == nil {
 		return fmt.Errorf("load definitions %s: %w", n.cfg.Definitions, err)

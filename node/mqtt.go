@@ -96,9 +96,11 @@ func (n *Node) mqttClients(name string) clientProtocol {
 		v := n.cfg.MQTT
 		v.HandshakeTimeout, v.MaxMessageSize = n.tuned.Load().HandshakeTimeout, n.cfg.MaxMessageSize
 		v.VHost = cmp.Or(v.VHost, n.cfg.DefaultVHost)
-		if v.AnonymousUser = n.cfg.AnonymousUser; v.AnonymousUser != "" {
-			v.AnonymousPass = n.cfg.AnonymousPass
-		} else if !n.cfg.NoAnonymousMQTT { // works while the user exists, for clients on this machine
+		switch {
+		case n.cfg.NoAnonymousMQTT:
+		case n.cfg.AnonymousUser != "":
+			v.AnonymousUser, v.AnonymousPass = n.cfg.AnonymousUser, n.cfg.AnonymousPass
+		default: // works while the user exists, for clients on this machine
 			v.AnonymousUser, v.AnonymousPass = DefaultUser, DefaultPass
 		}
 		v.State, v.Tallies = mqttState{n}, n.mqttTallies

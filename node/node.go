@@ -139,12 +139,17 @@ type Node struct {
 	ended   chan struct{} // closed by the first of fail and a finished Close
 	endOnce sync.Once
 	failure error
+
+	defaultUserMu sync.Mutex // an import creates many vhosts at once, and one of them hashes the password
 }
 
 // Open starts a node. It returns when the node listens; Ready tells when it
 // serves. On an error nothing is left running.
 func Open(cfg Config) (*Node, error) {
 	cfg = cfg.withDefaults()
+	if err := cfg.checkDefaults(); err != nil {
+		return nil, err
+	}
 	if cfg.NodeName == "" {
 		host, err := os.Hostname()
 		if err != nil {

@@ -100,7 +100,7 @@ func usesTLS(listener string) bool {
 
 // external returns the login by client certificate; nil if certificates are not verified.
 func (n *Node) external(protocol string) func(tls.ConnectionState, net.Addr) (string, error) {
-	if n.certs == nil || !n.certs.Verifies() {
+	if n.certs == nil || !n.certs.Verifies() || protocol == "mqtt" && n.cfg.NoMQTTCertLogin {
 		return nil
 	}
 	return func(state tls.ConnectionState, remote net.Addr) (string, error) {

@@ -29,7 +29,7 @@ func rereader(reader *settings.Reader, level *slog.LevelVar) func() (node.Tuning
 			MemoryWatermark: node.Watermark(v.MemoryHighWatermark), DiskFreeLimit: diskFreeLimit(v.DiskFreeLimit),
 			FrameMax: v.FrameMax, ChannelMax: v.ChannelMax, ConsumerMax: v.ConsumerMaxPerChannel,
 			ConnectionMax: v.ConnectionMax, ChannelMaxPerNode: v.ChannelMaxPerNode,
-			Heartbeat: v.Heartbeat, HandshakeTimeout: v.HandshakeTimeout,
+			Heartbeat: noneIfZero(v.Heartbeat), HandshakeTimeout: v.HandshakeTimeout,
 			Settings: reader.Shown(),
 		}, node.Reloaded{Applied: change.Applied, NeedRestart: change.NeedRestart}, nil
 	}

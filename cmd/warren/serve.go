@@ -90,7 +90,7 @@ func serve(v settings.Values, log *slog.Logger, signals <-chan os.Signal, open f
 		log.Warn(m.Effect, "from", strings.Join(m.Keys, ", "))
 	}
 	if keys := v.RabbitMQ.Unneeded; len(keys) > 0 {
-		log.Info("settings of RabbitMQ that Warren does not need", "keys", strings.Join(keys, ", "))
+		log.Info("settings without effect: they only tune RabbitMQ's internals", "keys", strings.Join(keys, ", "))
 	}
 	cfg, err := nodeConfig(v, log)
 	if err != nil {
@@ -334,6 +334,7 @@ func nodeConfig(v settings.Values, log *slog.Logger) (node.Config, error) {
 		ClusterAddr:      clusterAddr,
 		ClusterAdvertise: v.ClusterAdvertise,
 		MetricsAddr:      v.MetricsAddr,
+		MetricsPerObject: v.MetricsPerObject,
 		MQTTAddr:         v.MQTTAddr,
 		WebMQTTAddr:      v.WebMQTTAddr,
 
@@ -364,12 +365,18 @@ func nodeConfig(v settings.Values, log *slog.Logger) (node.Config, error) {
 		AnonymousPass: v.AnonymousPass,
 		LoopbackUsers: v.LoopbackUsers,
 
+		DefaultUserTags:      v.DefaultUserTags,
+		AuthMechanisms:       v.AuthMechanisms,
+		VHostDefaults:        v.VHostDefaults,
+		DefinitionsIfChanged: v.LoadDefinitionsIfChanged,
+
 		FrameMax:          v.FrameMax,
 		ChannelMax:        v.ChannelMax,
 		ChannelMaxPerNode: v.ChannelMaxPerNode,
 		ConnectionMax:     v.ConnectionMax,
 		ConsumerMax:       v.ConsumerMaxPerChannel,
-		Heartbeat:         v.Heartbeat,
+		DefaultPrefetch:   v.DefaultPrefetch,
+		Heartbeat:         noneIfZero(v.Heartbeat),
 		HandshakeTimeout:  v.HandshakeTimeout,
 		MaxMessageSize:    v.MaxMessageSize,
 		ConsumerTimeout:   v.ConsumerTimeout,
@@ -377,6 +384,7 @@ func nodeConfig(v settings.Values, log *slog.Logger) (node.Config, error) {
 
 		MQTT:            mqttSettings(v.MQTT),
 		NoAnonymousMQTT: !v.MQTT.AllowAnonymous,
+		NoMQTTCertLogin: !v.MQTT.CertLogin,
 
 		HeartbeatTimeout: v.HeartbeatTimeout,
 		NodeGrace:        v.NodeGrace,
@@ -387,7 +395,7 @@ func nodeConfig(v settings.Values, log *slog.Logger) (node.Config, error) {
 
 		MemoryWatermark: node.Watermark(v.MemoryHighWatermark),
 		DiskFreeLimit:   diskFreeLimit(v.DiskFreeLimit),
-		DiskStall:       diskStall(v.DiskStallTimeout),
+		DiskStall:       noneIfZero(v.DiskStallTimeout),
 
 		Logger: log,
 	}, nil
@@ -410,8 +418,8 @@ func tlsConfig(v settings.Values) node.TLS {
 	c := node.TLS{
 		Cert: v.TLSCert, Key: v.TLSKey, CA: v.TLSCA,
 		VerifyPeer: v.TLSVerify == settings.VerifyPeer, FailIfNoPeerCert: v.TLSFailIfNoPeerCert,
-		MinVersion: tls.VersionTLS12,
-		LoginFrom:  v.SSLCertLoginFrom, SANType: v.SSLCertLoginSANType, SANIndex: v.SSLCertLoginSANIndex,
+		MinVersion: tls.VersionTLS12, Ciphers: v.TLSCiphers, MaxChain: v.TLSDepth + 2,
+		LoginFrom: v.SSLCertLoginFrom, SANType: v.SSLCertLoginSANType, SANIndex: v.SSLCertLoginSANIndex,
 	}
 	if v.TLSMinVersion == "1.3" {
 		c.MinVersion = tls.VersionTLS13
@@ -448,8 +456,8 @@ func diskFreeLimit(bytes int64) int64 {
 	return bytes
 }
 
-// diskStall returns the setting for package node, where 0 means the default.
-func diskStall(d time.Duration) time.Duration {
+// noneIfZero returns the setting for package node, where 0 means the default.
+func noneIfZero(d time.Duration) time.Duration {
 	if d == 0 {
 		return -1
 	}

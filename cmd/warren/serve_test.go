@@ -18,6 +18,7 @@ import (
 	"warren/cmd/warren/internal/settings"
 	"warren/node"
 	"warren/node/datadir"
+	"warren/node/defaults"
 )
 
 // A standIn is a broker whose life the test decides.
@@ -204,6 +205,8 @@ func TestSettingsReachTheNode(t *testing.T) {
 		ClusterName: "cn", Join: []string{"j"}, Expect: 1, ClusterSecret: []string{"s"}, ClusterTLS: true, DefaultUser: "u", DefaultPass: "p",
 		AnonymousUser: "a", AnonymousPass: "b", LoopbackUsers: []string{},
 		ProxyProtocol: []string{"amqp"}, ProxyTrusted: []netip.Prefix{{}}, HTTPPathPrefix: "/p",
+		MetricsPerObject: true, DefaultUserTags: []string{}, AuthMechanisms: []string{}, LoadDefinitionsIfChanged: true, DefaultPrefetch: 22,
+		VHostDefaults:    defaults.Set{Users: []defaults.User{{}}},
 		DefaultQueueType: "quorum", DefaultVHost: "v", LoadDefinitions: "ld",
 		MaxMessageSize: 2, FrameMax: 3, ChannelMax: 4, ChannelMaxPerNode: 14, ConnectionMax: 15, ConsumerMaxPerChannel: 16, Heartbeat: 5, HandshakeTimeout: 6, ConsumerTimeout: 18,
 		HeartbeatTimeout: 7, NodeGrace: 9, SnapshotBytes: 10, RaftLogRetention: 31,

@@ -34,8 +34,9 @@ type Settings struct {
 	FrameMax    int // bytes of a frame, 4096 or more
 	ChannelMax  int // highest number of a channel, 1 to 65535
 	ConsumerMax int // consumers of a channel; 0: no limit
+	Prefetch    int // of consumers on a channel without basic.qos; 0: no limit
 
-	Heartbeat        time.Duration // proposed by the server; the client decides
+	Heartbeat        time.Duration // proposed by the server, negative: none; the client decides
 	HandshakeTimeout time.Duration // from accept to connection.open
 	CloseTimeout     time.Duration // how long closing a connection may take
 
@@ -43,6 +44,7 @@ type Settings struct {
 	MaxInFlight    int // bytes published on the connection without an outcome
 	MaxTransaction int // bytes held by one transaction; more by default if a single message needs it
 
+	Mechanisms []string // that clients may log in with, by preference; empty: all
 	// AnonymousUser and AnonymousPass log in a client that uses ANONYMOUS. Without a user the
 	// mechanism is not offered.
 	AnonymousUser, AnonymousPass string
@@ -62,6 +64,9 @@ func (v Settings) withDefaults() Settings {
 	session.SetDefault(&v.MaxMessageSize, DefaultMaxMessageSize)
 	session.SetDefault(&v.MaxInFlight, DefaultMaxInFlight)
 	session.SetDefault(&v.MaxTransaction, max(DefaultMaxTransaction, v.MaxMessageSize+v.FrameMax+besidesMessage))
+	if len(v.Mechanisms) == 0 {
+		v.Mechanisms = []string{"PLAIN", "AMQPLAIN", "ANONYMOUS", "EXTERNAL"}
+	}
 	if v.ClusterName == nil {
 		v.ClusterName = func() string { return "" }
 	}

@@ -237,7 +237,7 @@ func (c *connection) openChannel(f protocol.Frame) {
 		c.failInOrder(refused(m.ID(), refusal))
 		return
 	}
-	ch := &channel{Channel: s, c: c, open: true, consumers: make(map[string]*consumer)}
+	ch := &channel{Channel: s, c: c, open: true, prefetch: uint32(c.cfg.Prefetch), consumers: make(map[string]*consumer)}
 	c.channels[f.Channel] = ch
 	if c.counted {
 		ch.setKnown()

@@ -8,6 +8,8 @@ import (
 	"math"
 	"os"
 	"runtime"
+	"slices"
+	"strings"
 	"time"
 
 	"warren/protocol"
@@ -176,16 +178,16 @@ func (c *connection) login(mechanism, response string) error {
 	var user, password string
 	var err error
 	switch {
-	case mechanism == "ANONYMOUS" && c.cfg.AnonymousUser != "":
+	case !slices.Contains(c.cfg.Mechanisms, mechanism), mechanism == "ANONYMOUS" && c.cfg.AnonymousUser == "":
+		return protocol.Errorf(protocol.CommandInvalid, protocol.IDConnectionStartOk, "unknown authentication mechanism '%s'", mechanism)
+	case mechanism == "ANONYMOUS":
 		user, password = c.cfg.AnonymousUser, c.cfg.AnonymousPass
 	case mechanism == "PLAIN":
 		user, password, err = protocol.ParsePlain(response)
 	case mechanism == "AMQPLAIN":
 		user, password, err = protocol.ParseAMQPlain(response)
-	case mechanism == "EXTERNAL":
-		return c.loginExternal()
 	default:
-		return protocol.Errorf(protocol.CommandInvalid, protocol.IDConnectionStartOk, "unknown authentication mechanism '%s'", mechanism)
+		return c.loginExternal()
 	}
 	if err != nil {
 		return silent{fmt.Errorf("%s login: %w", mechanism, err)}
@@ -200,14 +202,9 @@ func (c *connection) login(mechanism, response string) error {
 // mechanisms are those of connection.start. As in RabbitMQ, EXTERNAL is also offered to a client
 // without a certificate, which then learns why it is refused.
 func (c *connection) mechanisms() string {
-	all := "PLAIN AMQPLAIN"
-	if c.cfg.AnonymousUser != "" {
-		all += " ANONYMOUS"
-	}
-	if c.external() {
-		all += " EXTERNAL"
-	}
-	return all
+	return strings.Join(slices.DeleteFunc(slices.Clone(c.cfg.Mechanisms), func(name string) bool {
+		return name == "ANONYMOUS" && c.cfg.AnonymousUser == "" || name == "EXTERNAL" && !c.external()
+	}), " ")
 }
 
 func (c *connection) external() bool { return c.s.Socket.TLS != nil && c.s.External != nil }

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,7 +28,9 @@ type Config struct {
 	// FailIfNoPeerCert also refuses clients without one.
 	VerifyPeer, FailIfNoPeerCert bool
 
-	MinVersion uint16 // tls.VersionTLS12, also when 0, or tls.VersionTLS13
+	MinVersion uint16   // tls.VersionTLS12, also when 0, or tls.VersionTLS13
+	Ciphers    []uint16 // suites of TLS 1.2; nil: Go's defaults
+	MaxChain   int      // certificates from a client's to the trusted CA's, both included; 0: no limit
 
 	LoginFrom string // what of a client's certificate is its user name: DistinguishedName, also when empty, CommonName or AlternativeName
 	SANType   string // with AlternativeName: SANDNS, also when empty, SANIP, SANEmail or SANURI
@@ -176,7 +179,7 @@ func (c *Config) read() (*tls.Config, *expiry, error) {
 	for _, der := range pair.Certificate {
 		e.cert = ends(e.cert, der)
 	}
-	conf := &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: c.MinVersion}
+	conf := &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: c.MinVersion, CipherSuites: c.Ciphers, VerifyConnection: c.checkChain}
 	if c.CA == "" {
 		return conf, e, nil
 	}
@@ -237,4 +240,13 @@ func (s *Store) Watch(ctx context.Context, every time.Duration, log *slog.Logger
 		}
 		log.Info("changed certificates loaded", "certificate", s.cfg.Cert)
 	}
+}
+
+// checkChain refuses a client whose verified chains are all longer than MaxChain.
+func (c *Config) checkChain(state tls.ConnectionState) error {
+	short := func(chain []*x509.Certificate) bool { return len(chain) <= c.MaxChain }
+	if c.MaxChain == 0 || len(state.VerifiedChains) == 0 || slices.ContainsFunc(state.VerifiedChains, short) {
+		return nil
+	}
+	return fmt.Errorf("the client's certificate has more than %d intermediate CAs (tls-depth)", c.MaxChain-2)
 }

@@ -345,3 +345,48 @@ func TestOpenRefuses(t *testing.T) {
 		}
 	}
 }
+
+func TestCiphers(t *testing.T) {
+	const allowed, other = tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256
+	for name, want := range map[string]uint16{
+		"ECDHE-ECDSA-CHACHA20-POLY1305": allowed, "ECDHE-ECDSA-AES128-GCM-SHA256": other, tls.CipherSuiteName(other): other,
+		"ECDHE-RSA-AES256-SHA": tls.TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA, "TLS_AES_128_GCM_SHA256": 0, "RC4-SHA": 0,
+	} {
+		if id, _ := CipherSuite(name); id != want {
+			t.Errorf("%s is %#x, want %#x", name, id, want)
+		}
+	}
+	cfg := files(t, newAuthority(t, "ca"))
+	cfg.Ciphers = []uint16{allowed}
+	s, err := Open(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, suite := range []uint16{allowed, other} {
+		if _, _, err := connect(t, s, false, &tls.Config{MaxVersion: tls.VersionTLS12, CipherSuites: []uint16{suite}}); (err == nil) != (suite == allowed) {
+			t.Errorf("%s: %v", tls.CipherSuiteName(suite), err)
+		}
+	}
+}
+
+func TestMaxChain(t *testing.T) {
+	root := newAuthority(t, "root")
+	der, key := root.sign(&x509.Certificate{Subject: pkix.Name{CommonName: "intermediate"}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign})
+	cert, err := x509.ParseCertificate(der)
+	if err != nil {
+		t.Fatal(err)
+	}
+	leaf, leafKey := (&authority{t: t, cert: cert, key: key}).sign(server("client"))
+	for _, maxChain := range []int{2, 3} {
+		cfg := files(t, root)
+		cfg.VerifyPeer, cfg.MaxChain = true, maxChain
+		s, err := Open(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		client := &tls.Config{GetClientCertificate: always(tls.Certificate{Certificate: [][]byte{leaf, der}, PrivateKey: leafKey})}
+		if _, _, err := connect(t, s, true, client); (err == nil) != (maxChain == 3) {
+			t.Errorf("a chain of 3 with a limit of %d: %v", maxChain, err)
+		}
+	}
+}

@@ -177,7 +177,10 @@ func (g *Guard) RabbitHash(password string) string { return rabbitHash(password)
 func (g *Guard) CheckHash(hash, algorithm string) error { return checkHash(hash, algorithm) }
 
 // CheckPattern returns an error if a text is no regular expression.
-func (g *Guard) CheckPattern(text string) error {
+func (g *Guard) CheckPattern(text string) error { return CheckPattern(text) }
+
+// CheckPattern is Guard.CheckPattern for settings, which are checked before there is a guard.
+func CheckPattern(text string) error {
 	if _, err := compile(text); err != nil {
 		return fmt.Errorf("invalid regular expression '%.255s': %w", text, err)
 	}

@@ -42,6 +42,7 @@ type Config struct {
 
 	MaxMessageSize int        // largest published payload in bytes; 0: no limit
 	ConnectionMax  int        // AMQP connections of this node; 0: no limit
+	PerObject      bool       // Server.Metrics serves /metrics/per-object at /metrics too
 	TargetSize     func() int // how many nodes the cluster is to have; 0: not known
 	// Settings are those in force, by name, without secrets.
 	Settings map[string]string
@@ -63,6 +64,7 @@ type Server struct {
 	nodes     *nodes.Nodes
 	stats     *statistics.Sampler
 	metrics   map[string]func(*request.Call) error // by path
+	perObject bool
 }
 
 // New returns a server.
@@ -78,7 +80,8 @@ func New(cfg Config) *Server {
 			Node: cfg.Broker, Stats: stats, Version: cfg.Version, Name: cfg.Node, Listeners: cfg.Listeners,
 			TargetSize: cfg.TargetSize, Stop: cfg.Stop, Certificates: cfg.Certificates,
 		}),
-		stats: stats,
+		stats:     stats,
+		perObject: cfg.PerObject,
 		metrics: metrics.Handlers(metrics.Config{
 			Node: cfg.Broker, Stats: stats, Version: cfg.Version, Others: cfg.Metrics,
 			CommitLatency: cfg.CommitLatency,
@@ -149,6 +152,9 @@ func (s *Server) Operator() http.Handler { return request.AsOperator(s) }
 func (s *Server) Metrics() http.Handler {
 	mux := http.NewServeMux()
 	for path, serve := range s.metrics {
+		if path == "/metrics" && s.perObject {
+			serve = s.metrics["/metrics/per-object"]
+		}
 		mux.HandleFunc("GET "+path, s.handler(serve))
 	}
 	return mux

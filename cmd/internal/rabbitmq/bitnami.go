@@ -44,6 +44,7 @@ var bitnamiVariables = []variable{
 	{name: "MANAGER_BIND_IP", key: "management.tcp.ip"},
 	{name: "MANAGEMENT_BIND_IP", key: "management.tcp.ip"},
 	{name: "MANAGEMENT_SSL_PORT_NUMBER", key: "management.ssl.port"},
+	{name: "NODE_DEFAULT_QUEUE_TYPE", key: "default_queue_type"},
 	{name: "DISK_FREE_RELATIVE_LIMIT", key: "disk_free_limit.relative"},
 	{name: "DISK_FREE_ABSOLUTE_LIMIT", key: "disk_free_limit.absolute"},
 
@@ -52,10 +53,9 @@ var bitnamiVariables = []variable{
 	{name: "UPDATE_PASSWORD", same: "false", effect: "the password is set only in a new cluster: use rabbitmqctl change_password"},
 	{name: "FORCE_BOOT", same: "false", effect: `a node never starts without a majority: see "Majority lost" in docs/runbooks.md`},
 	{name: "MANAGEMENT_ALLOW_WEB_ACCESS", same: "true", effect: "the first user can log in from other hosts: restrict it with loopback_users"},
-	{name: "COMMUNITY_PLUGINS", effect: unknownKey},
+	{name: "COMMUNITY_PLUGINS", effect: noPlugin},
 	{name: "SSL_PASSWORD", effect: noPassword},
 	{name: "MANAGEMENT_SSL_PASSWORD", effect: noPassword},
-	{name: "ENABLE_LDAP", same: "false", effect: noBackends},
 	{name: "LDAP_TLS", same: "false", effect: noBackends},
 	{name: "LDAP_SERVERS", effect: noBackends},
 	{name: "LDAP_SERVERS_PORT", effect: noBackends},
@@ -64,8 +64,6 @@ var bitnamiVariables = []variable{
 	{name: "CLUSTER_PARTITION_HANDLING", same: "pause_minority", effect: "during a partition, nodes without a majority always pause"},
 	{name: "CLUSTER_REBALANCE", same: "false", effect: noRebalance},
 	{name: "CLUSTER_REBALANCE_ATTEMPTS", effect: noRebalance},
-	{name: "SSL_DEPTH", effect: noDepth},
-	{name: "MANAGEMENT_SSL_DEPTH", effect: noDepth},
 	{name: "ULIMIT_NOFILES", effect: "the limit of open files is the container's hard limit"},
 }
 
@@ -73,7 +71,6 @@ const (
 	envPrefix = "RABBITMQ_"
 
 	noRebalance = "there is nothing to rebalance: the cluster's leader leads all queues"
-	noDepth     = "the length of certificate chains is not limited"
 	overridden  = "overridden by the variable of RabbitMQ's own image"
 	needsTLS    = "no certificate is set: nothing listens for TLS"
 	notJoining  = "only a node with RABBITMQ_NODE_TYPE queue-disc or queue-ram joins: this node does not"
@@ -154,26 +151,29 @@ func (t *translation) bitnami() ([]entry, error) {
 		switch text := get(v.name); {
 		case text == "":
 		case v.official != "" && get(v.official) != text:
-			t.miss(envPrefix+v.name, overridden)
+			t.warn(envPrefix+v.name, overridden)
 		case strings.HasSuffix(v.name, "SSL_PORT_NUMBER") && !tls:
-			t.miss(envPrefix+v.name, needsTLS)
+			t.warn(envPrefix+v.name, needsTLS)
 		case v.key != "":
 			all = append(all, entry{v.key, text, envPrefix + v.name})
 		case v.effect != "" && !slices.Contains(strings.Fields(v.same), boolean(text)):
-			t.miss(envPrefix+v.name, v.effect)
+			t.warn(envPrefix+v.name, v.effect)
 		}
+	}
+	if boolean(get("ENABLE_LDAP")) == "true" {
+		all = append(all, entry{"auth_backends.1", "ldap", envPrefix + "ENABLE_LDAP"})
 	}
 	if file := get("DEFINITIONS_FILE"); boolean(get("LOAD_DEFINITIONS")) == "true" {
 		all = append(all, entry{"load_definitions", cmp.Or(file, "/app/load_definition.json"), envPrefix + "LOAD_DEFINITIONS"})
 	} else if file != "" {
-		t.miss(envPrefix+"DEFINITIONS_FILE", notLoading)
+		t.warn(envPrefix+"DEFINITIONS_FILE", notLoading)
 	}
 	for _, name := range MissingPlugins(strings.FieldsFunc(get("PLUGINS"), func(r rune) bool { return strings.ContainsRune(",; ", r) })) {
-		t.miss("plugin "+name, "")
+		t.missingPlugin(name)
 	}
 	const seedVariable = envPrefix + "CLUSTER_NODE_NAME"
 	if seed := get("CLUSTER_NODE_NAME"); seed != "" && cmp.Or(get("NODE_TYPE"), "stats") == "stats" {
-		t.miss(seedVariable, notJoining)
+		t.warn(seedVariable, notJoining)
 	} else if seed != "" {
 		addr, err := ClusterAddress(seed)
 		if err != nil {
@@ -182,10 +182,10 @@ func (t *translation) bitnami() ([]entry, error) {
 		t.settings["join"] = Value{addr, seedVariable}
 	}
 	if scripts, _ := filepath.Glob(filepath.Join(bitnamiScripts, "*.sh")); len(scripts) > 0 { // the pattern is valid
-		t.miss(bitnamiScripts, noScripts)
+		t.warn(bitnamiScripts, noScripts)
 	}
-	if exists(bitnamiVolume) && filepath.Dir(DataDir(t.env)) == defaultBase {
-		t.miss(bitnamiVolume, notOnVolume)
+	if exists(bitnamiVolume) && filepath.Dir(dataDir(t.env)) == defaultBase {
+		t.warn(bitnamiVolume, notOnVolume)
 	}
 	return all, errors.Join(errs...)
 }

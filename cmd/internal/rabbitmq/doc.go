@@ -2,6 +2,8 @@ package rabbitmq
 
 import (
 	_ "embed"
+	"maps"
+	"slices"
 	"strings"
 )
 
@@ -12,20 +14,27 @@ var page string
 // of its configuration.
 func Markdown() string {
 	const plugin = "plugin "
-	var settings, unneeded, limited, plugins table
+	var settings, unneeded, refused, limited, plugins table
 	for i := range rules {
 		r := &rules[i]
-		name, isPlugin := strings.CutPrefix(r.key, plugin)
-		switch {
-		case isPlugin:
-			plugins.add(name, r.effect)
-		case r.flag != "":
-			settings.add(name, "`--"+r.flag+"`")
-		case r.effect == "" && r.key != erlangArguments:
-			unneeded.add(name, "not needed")
-		case r.effect != "":
-			limited.add(name, supported(r.same)+" | "+r.effect)
+		for _, key := range r.keys() {
+			switch name, isPlugin := strings.CutPrefix(key, plugin); {
+			case isPlugin:
+				plugins.add(name, r.effect)
+			case r.flag != "":
+				settings.add(name, "`--"+r.flag+"`")
+			case r.tunes != "":
+				unneeded.add(name, r.tunes)
+			case r.refuse != "":
+				refused.add(name, supported(r.same)+" | "+r.refuse)
+			case r.effect != "":
+				limited.add(name, supported(r.same)+" | "+r.effect)
+			}
 		}
+	}
+	var defaults table
+	for _, family := range []string{usersKey, policiesKey, limitsKey} {
+		defaults.add(family+"ID.FIELD", supported(strings.Join(slices.Sorted(maps.Keys(defaultFields[family])), " ")))
 	}
 	var honoured, warned table
 	for _, v := range bitnamiVariables {
@@ -43,6 +52,8 @@ func Markdown() string {
 		"{{bitnami warnings}}\n", warned.String(),
 		"{{settings}}\n", settings.String(),
 		"{{unneeded}}\n", unneeded.String(),
+		"{{refused}}\n", refused.String(),
+		"{{defaults}}\n", defaults.String(),
 		"{{limited}}\n", limited.String(),
 		"{{plugins}}\n", plugins.String(),
 	).Replace(page)
@@ -51,7 +62,7 @@ func Markdown() string {
 // supported formats the values of rule.same.
 func supported(same string) string {
 	if same == "" {
-		return "none"
+		return "–"
 	}
 	return "`" + strings.Join(strings.Fields(same), "`, `") + "`"
 }

@@ -25,6 +25,9 @@ func MissingPlugins(names []string) []string {
 
 // enabledPlugins reads a file like [rabbitmq_management,rabbitmq_mqtt]. A missing file names none.
 func enabledPlugins(dir string, env Lookup) []string {
+	if list, _ := env("RABBITMQ_ENABLED_PLUGINS"); list != "" {
+		return pluginNames(list)
+	}
 	name, ok := env("RABBITMQ_ENABLED_PLUGINS_FILE")
 	if !ok {
 		name = append(bitnamiFiles("enabled_plugins"), filepath.Join(dir, "enabled_plugins"))[0]
@@ -33,5 +36,14 @@ func enabledPlugins(dir string, env Lookup) []string {
 	if err != nil {
 		return nil
 	}
-	return strings.FieldsFunc(string(text), func(r rune) bool { return strings.ContainsRune("[]., \t\r\n'\"", r) })
+	return pluginNames(string(text))
+}
+
+func (t *translation) missingPlugin(name string) {
+	r, _ := find("plugin " + name)
+	t.warn("plugin "+name, r.effect)
+}
+
+func pluginNames(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune("[]., \t\r\n'\"", r) })
 }

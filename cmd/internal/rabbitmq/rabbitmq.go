@@ -2,8 +2,8 @@
 // variables, and translates it into Warren's settings. It lets a container that was configured for
 // RabbitMQ run Warren unchanged.
 //
-// Keys: https://www.rabbitmq.com/docs/configure. What has no counterpart in Warren is reported, not
-// an error.
+// Keys: https://www.rabbitmq.com/docs/configure. A key that changes what clients see is honoured or
+// refused; see rules.
 package rabbitmq
 
 import (
@@ -15,8 +15,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+
+	"warren/node/defaults"
 )
 
 // Lookup returns the value of an environment variable, as os.LookupEnv does.
@@ -27,12 +30,13 @@ type Config struct {
 	Settings map[string]Value // by the name of Warren's flag, without dashes
 	Notes    Notes
 	// SeedPeers are set for a node that forms a cluster alone, unless one of them has a cluster.
-	SeedPeers []string
+	SeedPeers     []string
+	VHostDefaults defaults.Set // of default_users, default_policies and default_limits
 }
 
 // Notes name the keys, variables and plugins that were not translated.
 type Notes struct {
-	Unneeded []string  // Warren works well without them; sorted
+	Unneeded []string  // they only tune RabbitMQ's internals; sorted
 	Missing  []Missing // sorted by Effect
 }
 
@@ -65,8 +69,15 @@ const (
 // missing file is an error only if a variable names it. Variables win over files, advanced.config
 // over rabbitmq.conf, and later files of conf.d over earlier ones.
 func Read(dir string, env Lookup) (Config, error) {
+	env, skipped, err := withEnvFile(dir, env)
+	if err != nil {
+		return Config{}, err
+	}
 	env = withBitnami(env)
-	t := &translation{env: env, settings: map[string]Value{}, kept: map[string]string{}}
+	t := newTranslation(env)
+	for _, line := range skipped {
+		t.warn(line, noShell)
+	}
 	entries, err := t.files(dir)
 	if err != nil {
 		return Config{}, err
@@ -79,26 +90,67 @@ func Read(dir string, env Lookup) (Config, error) {
 		const origin = "default of Bitnami's image"
 		t.settings["default-user"], t.settings["default-pass"] = Value{bitnamiUser, origin}, Value{bitnamiPassword, origin}
 	}
-	entries = slices.Concat(tlsVariables(env), entries, bitnami, t.arguments())
-	for _, e := range entries {
+	entries = slices.Concat(tlsVariables(env), entries, bitnami,
+		t.arguments("RABBITMQ_SERVER_ERL_ARGS"), t.arguments("RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS"), t.arguments("RABBITMQ_SERVER_START_ARGS"))
+	for _, e := range effective(entries) {
 		if err := t.key(e); err != nil {
-			return Config{}, fmt.Errorf("%s: %s = %s: %w", e.origin, e.key, e.value, err)
+			return Config{}, fmt.Errorf("%s: %s: %w", e.origin, e, err)
 		}
 	}
 	if err := t.variables(); err != nil {
 		return Config{}, err
 	}
 	for _, name := range MissingPlugins(enabledPlugins(dir, env)) {
-		t.miss("plugin "+name, "")
+		t.missingPlugin(name)
 	}
 	if err := t.finish(); err != nil {
 		return Config{}, err
 	}
-	return Config{Settings: t.settings, Notes: t.notes(), SeedPeers: t.seedPeers}, nil
+	if len(t.refused) > 0 {
+		return Config{}, fmt.Errorf("unsupported settings (docs/compose.md lists all keys):\n  %s", strings.Join(t.refused, "\n  "))
+	}
+	return Config{Settings: t.settings, Notes: t.notes(), SeedPeers: t.seedPeers, VHostDefaults: t.vhostDefaults()}, nil
+}
+
+// legacyListener is the old form of management.tcp, or with "ssl = true" of management.ssl.
+const legacyListener = "management.listener."
+
+// effective renames legacy keys, and drops entries that a later one overrides.
+func effective(entries []entry) []entry {
+	family := "management.tcp."
+	for _, e := range entries {
+		if e.key == legacyListener+"ssl" {
+			family = map[bool]string{true: "management.ssl.", false: "management.tcp."}[e.value == "true"]
+		}
+	}
+	var all []entry
+	seen := map[string]bool{}
+	for _, e := range slices.Backward(entries) {
+		if name, ok := strings.CutPrefix(e.key, legacyListener); ok {
+			if name == "ssl" || strings.HasPrefix(name, "ssl_opts") && (name == "ssl_opts" || family == "management.tcp.") {
+				continue
+			}
+			e.key = family + strings.TrimPrefix(strings.TrimPrefix(name, "ssl_opts."), "server.")
+		}
+		if !seen[e.key] {
+			seen[e.key] = true
+			all = append(all, e)
+		}
+	}
+	slices.Reverse(all)
+	return all
 }
 
 // An entry is one key of a configuration file.
 type entry struct{ key, value, origin string }
+
+// String omits values that may be passwords.
+func (e entry) String() string {
+	if strings.Contains(e.key, "pass") || strings.HasPrefix(e.key, usersKey) {
+		return e.key
+	}
+	return e.key + " = " + e.value
+}
 
 // files returns the entries of all files, in the order in which they apply.
 func (t *translation) files(dir string) ([]entry, error) {
@@ -107,7 +159,7 @@ func (t *translation) files(dir string) ([]entry, error) {
 	var all []entry
 	// The variable may name the file with or without its extension, and in the old format.
 	for _, name := range slices.Compact([]string{withExtension(main, ".conf"), withExtension(main, ".config")}) {
-		entries, err := readFile(name)
+		entries, err := t.readFile(name)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
@@ -136,7 +188,7 @@ func (t *translation) files(dir string) ([]entry, error) {
 		names = append(names, advanced)
 	}
 	for _, name := range names {
-		entries, err := readFile(name)
+		entries, err := t.readFile(name)
 		if err != nil {
 			return nil, err
 		}
@@ -152,7 +204,7 @@ func withExtension(name, extension string) string {
 	return name + extension
 }
 
-func readFile(name string) ([]entry, error) {
+func (t *translation) readFile(name string) ([]entry, error) {
 	text, err := os.ReadFile(name)
 	if err != nil {
 		return nil, err
@@ -160,8 +212,21 @@ func readFile(name string) ([]entry, error) {
 	if filepath.Ext(name) == ".config" {
 		return parseTerms(name, string(text))
 	}
-	return parseConf(name, string(text))
+	entries, err := parseConf(name, string(text))
+	for i, e := range entries {
+		entries[i].value = reference.ReplaceAllStringFunc(e.value, func(match string) string {
+			value, set := t.env(match[2 : len(match)-1])
+			if !set {
+				t.refuse(e, "the variable in "+match+" is not set")
+			}
+			return value
+		})
+	}
+	return entries, err
 }
+
+// reference matches $(NAME), which stands for an environment variable.
+var reference = regexp.MustCompile(`\$\([\w.]+\)`)
 
 // parseConf reads "key = value" lines. A # begins a comment, unless it is inside single quotes.
 func parseConf(name, text string) ([]entry, error) {

@@ -55,6 +55,7 @@ func TestRead(t *testing.T) {
 				"heartbeat": "30s", "memory-high-watermark": "0.4", "disk-free-limit": "2GB", "max-message-size": "41943040",
 				"channel-max-per-node": "0", "default-pass": "a # b", "log-level": "warn", "consumer-timeout": "3600000ms",
 			},
+			missing: map[string]string{largeMessage: "max_message_size"},
 		},
 		"conf.d wins over rabbitmq.conf, in order": {
 			files: map[string]string{"rabbitmq.conf": "heartbeat = 1", "conf.d/10-a.conf": "heartbeat = 2", "conf.d/20-b.conf": "heartbeat = 3"},
@@ -82,7 +83,7 @@ func TestRead(t *testing.T) {
 			want: map[string]string{
 				"amqp-addr": "127.0.0.1:5672", "amqps-addr": ":5671", "tls-ca": "/certs/ca.pem", "tls-cert": "/certs/cert.pem",
 				"tls-key": "/certs/key.pem", "tls-verify": "verify_peer", "tls-min-version": "1.2",
-				"https-addr": ":15671", "http-addr": "10.0.0.1:8080",
+				"https-addr": ":15671", "http-addr": "10.0.0.1:8080", "auth-mechanisms": "EXTERNAL",
 			},
 		},
 		"three nodes by classic_config": {
@@ -111,7 +112,7 @@ func TestRead(t *testing.T) {
 			env: map[string]string{"RABBITMQ_NODENAME": "rabbit@mq-1-0.nodes.ns", "HOME": "DIR"},
 			want: map[string]string{
 				"join": "mq-1-0.nodes.ns:7900,mq-1-1.nodes.ns:7900", "expect": "2", "cluster-advertise": "mq-1-0.nodes.ns:7900",
-				"cluster-secret": secretOf("cookie"), "memory-high-watermark": "600000000",
+				"cluster-secret": secretOf("cookie"), "memory-high-watermark": "600000000", "metrics-addr": "",
 			},
 			unneeded: []string{"cluster_formation.k8s.host"},
 			missing:  map[string]string{noMetricsTLS: "prometheus.ssl.port"},
@@ -142,12 +143,12 @@ func TestRead(t *testing.T) {
 		},
 		"Bitnami's variables without effect": {
 			env: map[string]string{
-				"RABBITMQ_USERNAME": "a", "RABBITMQ_DEFAULT_USER": "b", "RABBITMQ_CLUSTER_NODE_NAME": "rabbit@stats", "RABBITMQ_ENABLE_LDAP": "yes",
+				"RABBITMQ_USERNAME": "a", "RABBITMQ_DEFAULT_USER": "b", "RABBITMQ_CLUSTER_NODE_NAME": "rabbit@stats", "RABBITMQ_LDAP_TLS": "yes",
 				"RABBITMQ_PLUGINS": "rabbitmq_management, rabbitmq_stomp", "RABBITMQ_DEFINITIONS_FILE": "/d.json", "RABBITMQ_NODE_SSL_PORT_NUMBER": "1",
 			},
-			want: map[string]string{"default-user": "user", "default-pass": "bitnami"}, // package settings reads RABBITMQ_DEFAULT_USER
+			want: map[string]string{"default-user": "b", "default-pass": "bitnami"},
 			missing: map[string]string{
-				overridden: "RABBITMQ_USERNAME", notJoining: "RABBITMQ_CLUSTER_NODE_NAME", noBackends: "RABBITMQ_ENABLE_LDAP",
+				overridden: "RABBITMQ_USERNAME", notJoining: "RABBITMQ_CLUSTER_NODE_NAME", noBackends: "RABBITMQ_LDAP_TLS",
 				noSTOMP: "plugin rabbitmq_stomp", notLoading: "RABBITMQ_DEFINITIONS_FILE", needsTLS: "RABBITMQ_NODE_SSL_PORT_NUMBER",
 			},
 		},
@@ -180,14 +181,12 @@ func TestRead(t *testing.T) {
 				mqtt.allow_anonymous = false
 				web_mqtt.tcp.port = 8080
 				web_mqtt.ssl.listener = 127.0.0.1:8443
-				web_mqtt.ws_path = /mqtt
 				mqtt.max_session_expiry_interval_seconds = infinity
 				mqtt.tcp_listen_options.backlog = 4096`},
 			want: map[string]string{
 				"mqtt-addr": "", "mqtts-addr": ":8883", "mqtt-vhost": "devices", "mqtt-max-session-expiry": "0",
 				"mqtt-allow-anonymous": "false", "web-mqtt-addr": ":8080", "web-mqtts-addr": "127.0.0.1:8443",
 			},
-			missing:  map[string]string{oneWebPath: "web_mqtt.ws_path"},
 			unneeded: []string{"mqtt.tcp_listen_options.backlog"},
 		},
 		"behind a balancer": {
@@ -200,35 +199,108 @@ func TestRead(t *testing.T) {
 		"what changes behavior, and what does not": {
 			files: map[string]string{"rabbitmq.conf": `
 				auth_backends.1 = internal
-				auth_backends.2 = ldap
-				default_users.a.password = b
+				auth_ldap.port = 389
 				stomp.listeners.tcp.1 = 61613
 				management.rates_mode = basic
-				tcp_listen_options.nodelay = true
-				foo.bar = baz`},
+				tcp_listen_options.nodelay = true`},
 			want:     map[string]string{},
 			unneeded: []string{"management.rates_mode", "tcp_listen_options.nodelay"},
 			missing: map[string]string{
-				noBackends: "auth_backends.2", noUsers: "default_users.a.password",
-				noSTOMP: "stomp.listeners.tcp.1", unknownKey: "foo.bar",
+				noBackends: "auth_ldap.port", noSTOMP: "stomp.listeners.tcp.1",
 			},
 		},
 		"arguments of the Erlang VM": {
 			env: map[string]string{"RABBITMQ_NODENAME": "rabbit@mq", "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": "+P 100 -rabbit log_levels [{connection,error},{default,error}] " +
 				`disk_free_limit 2147483648 consumer_timeout 3600000 -rabbitmq_management path_prefix "/mq" -kernel x 1 -setcookie topsecret`},
 			want:     map[string]string{"disk-free-limit": "2147483648", "consumer-timeout": "3600000ms", "cluster-secret": secretOf("topsecret"), "cluster-advertise": "mq:7900", "http-path-prefix": "/mq"},
-			unneeded: []string{"argument -kernel", "log_levels.connection", "log_levels.default"},
+			unneeded: []string{"argument +P", "argument -kernel", "log_levels.connection", "log_levels.default"},
 		},
 		"certificates by variables": {
 			env: map[string]string{
 				"RABBITMQ_SSL_CERTFILE": "/c.pem", "RABBITMQ_SSL_KEYFILE": "/k.pem", "RABBITMQ_SSL_CACERTFILE": "/ca.pem", "RABBITMQ_SSL_VERIFY": "verify_peer",
-				"RABBITMQ_MANAGEMENT_SSL_CERTFILE": "/c.pem", "RABBITMQ_MANAGEMENT_SSL_KEYFILE": "/other.pem",
+				"RABBITMQ_MANAGEMENT_SSL_CERTFILE": "/c.pem", "RABBITMQ_MANAGEMENT_SSL_KEYFILE": "/k.pem",
 			},
 			want: map[string]string{
 				"tls-cert": "/c.pem", "tls-key": "/k.pem", "tls-ca": "/ca.pem", "tls-verify": "verify_peer",
-				"amqps-addr": ":5671", "amqp-addr": "127.0.0.1:5672", "https-addr": ":15671",
+				"amqps-addr": ":5671", "amqp-addr": "127.0.0.1:5672", "https-addr": ":15671", "http-addr": "127.0.0.1:15672",
 			},
-			missing: map[string]string{oneCert: "management.ssl.keyfile"},
+		},
+		"zero is no limit": {
+			files: map[string]string{"rabbitmq.conf": "heartbeat = 0\nchannel_max = 0\nvhost_max = infinity"},
+			want:  map[string]string{"heartbeat": "0s", "channel-max": "65535"},
+		},
+		"a later file overrides a refused value": {
+			files: map[string]string{"rabbitmq.conf": "auth_backends.1 = ldap", "conf.d/a.conf": "auth_backends.1 = internal"},
+			want:  map[string]string{},
+		},
+		"logins": {
+			files: map[string]string{"rabbitmq.conf": `
+				default_pass = a$(SECRET)
+				default_user_tags.administrator = false
+				default_user_tags.monitoring = true
+				auth_mechanisms.1 = ANONYMOUS
+				auth_mechanisms.2 = PLAIN
+				handshake_timeout = 3000
+				ssl_handshake_timeout = 5000`},
+			env: map[string]string{"SECRET": "b"},
+			want: map[string]string{
+				"default-pass": "ab", "default-user-tags": "monitoring", "auth-mechanisms": "ANONYMOUS,PLAIN", "handshake-timeout": "5000ms",
+				"anonymous-login-user": "guest", "anonymous-login-pass": "guest",
+			},
+		},
+		"no anonymous user": {
+			files: map[string]string{"rabbitmq.conf": "anonymous_login_user = none\nssl_handshake_timeout = 5000"},
+			want:  map[string]string{"anonymous-login-user": "", "mqtt-allow-anonymous": "false"},
+		},
+		"two listeners on one port": {
+			files:   map[string]string{"rabbitmq.conf": "listeners.tcp.1 = 0.0.0.0:1\nlisteners.tcp.2 = :::1\nmqtt.listeners.tcp.1 = 127.0.0.1:2\nmqtt.listeners.tcp.2 = ::1:2"},
+			want:    map[string]string{"amqp-addr": ":1", "mqtt-addr": "127.0.0.1:2"},
+			missing: map[string]string{oneLoopback: "mqtt.listeners.tcp.2"},
+		},
+		"cipher suites": {
+			files: map[string]string{"rabbitmq.conf": `
+				ssl_options.depth = 2
+				ssl_options.ciphers.1 = TLS_AES_256_GCM_SHA384
+				ssl_options.ciphers.2 = ECDHE-RSA-AES256-GCM-SHA384
+				ssl_options.ciphers.3 = DHE-RSA-AES256-GCM-SHA384`},
+			want:    map[string]string{"tls-depth": "2", "tls-ciphers": "ECDHE-RSA-AES256-GCM-SHA384"},
+			missing: map[string]string{fewerCiphers: "DHE-RSA-AES256-GCM-SHA384"},
+		},
+		"only suites of TLS 1.3": {
+			files: map[string]string{"rabbitmq.conf": "ssl_options.ciphers.1 = TLS_AES_256_GCM_SHA384"},
+			want:  map[string]string{"tls-min-version": "1.3", "tls-ciphers": ""},
+		},
+		"lists in advanced.config": {
+			files: map[string]string{"rabbitmq.conf": "listeners.tcp.default = 1", "advanced.config": `
+				[{rabbit, [
+				   {tcp_listeners, [{{10,0,0,1}, 2}]},
+				   {cluster_nodes, {['rabbit@a', 'rabbit@b'], disc}},
+				   {auth_mechanisms, ['EXTERNAL', 'PLAIN']},
+				   {auth_backends, [rabbit_auth_backend_internal]},
+				   {default_consumer_prefetch, {false, 250}},
+				   {default_user_tags, [management]},
+				   {tcp_listen_options, [binary, {linger, {true, 0}}]},
+				   {ssl_options, [{certfile, "/c.pem"}, {versions, ['tlsv1.3']}]}]},
+				 {rabbitmq_management, [{listener, [{port, 8443}, {ssl, true}, {ssl_opts, [{certfile, "/c.pem"}]}]}]},
+				 {rabbitmq_prometheus, [{tcp_config, [{port, 9}]}]},
+				 {kernel, [{net_ticktime, 120}]}].`},
+			env: map[string]string{"RABBITMQ_NODENAME": "rabbit@a"},
+			want: map[string]string{
+				"amqp-addr": "10.0.0.1:2", "join": "a:7900,b:7900", "expect": "2", "cluster-advertise": "a:7900", "auth-mechanisms": "EXTERNAL,PLAIN",
+				"default-prefetch": "250", "default-user-tags": "management", "tls-cert": "/c.pem", "tls-min-version": "1.3",
+				"https-addr": ":8443", "http-addr": "127.0.0.1:15672", "metrics-addr": ":9",
+			},
+			unneeded: []string{"kernel.net_ticktime", "tcp_listen_options.1", "tcp_listen_options.linger"},
+		},
+		"rabbitmq-env.conf": {
+			files: map[string]string{"rabbitmq-env.conf": `# comment
+				IP=10.0.0.1
+				export NODE_IP_ADDRESS=$IP # comment
+				RABBITMQ_DEFAULT_VHOST=file
+				SERVER_ADDITIONAL_ERL_ARGS="-rabbit heartbeat 5
+				  -rabbit channel_max 7"`},
+			env:  map[string]string{"RABBITMQ_DEFAULT_VHOST": "env"},
+			want: map[string]string{"amqp-addr": "10.0.0.1:5672", "default-vhost": "env", "heartbeat": "5s", "channel-max": "7"},
 		},
 		"variables name files": {
 			files: map[string]string{"elsewhere.conf": "heartbeat = 7", "password": "secret\n"},
@@ -375,13 +447,13 @@ func TestFindData(t *testing.T) {
 }
 
 func FuzzConf(f *testing.F) {
-	f.Add("heartbeat = 1 # a\nlisteners.tcp.1 = ::1:5672\ndefault_pass = 'x'")
+	f.Add("heartbeat = 1 # a\nlisteners.tcp.1 = ::1:5672\ndefault_pass = 'x'\ndefault_policies.operator.a.expires = 1h")
 	f.Fuzz(func(t *testing.T, text string) { _, _ = read(t, map[string]string{"rabbitmq.conf": text}, nil) })
 }
 
 func FuzzTerms(f *testing.F) {
 	f.Add("[{rabbit, [{a, <<\"b\">>}, {c, [{d, 1.5}]}, {e, 'f'}]}]. % end")
-	f.Fuzz(func(t *testing.T, text string) { _, _ = parseTerms("advanced.config", text) })
+	f.Fuzz(func(t *testing.T, text string) { _, _ = read(t, map[string]string{"advanced.config": text}, nil) })
 }
 
 func TestVariablesOfAnApplicationKeepGuest(t *testing.T) {
@@ -390,4 +462,9 @@ func TestVariablesOfAnApplicationKeepGuest(t *testing.T) {
 	if user != "" || password != "guest" { // the default user is guest
 		t.Errorf("the first user is %s:%s", user, password)
 	}
+}
+
+func FuzzEnvFile(f *testing.F) {
+	f.Add("A=1\nexport NODENAME=\"$A\" # b\nulimit -n 1\nB='c'")
+	f.Fuzz(func(t *testing.T, text string) { _, _ = read(t, map[string]string{"rabbitmq-env.conf": text}, nil) })
 }

@@ -57,18 +57,15 @@ func flatten(app, key string, value term, origin string) []entry {
 	if app != "rabbit" {
 		prefix = strings.TrimPrefix(app, "rabbitmq_") + "."
 	}
-	one := func(k, v string) []entry { return []entry{{prefix + k, v, origin}} }
+	one := func(k, v string) []entry { return []entry{{confName.Replace(prefix + k), v, origin}} }
 	switch key {
 	case "tcp_listeners", "ssl_listeners":
 		kind := strings.TrimSuffix(key, "_listeners")
-		if len(value.items) == 0 {
-			return one("listeners."+kind, "none")
-		}
-		var all []entry
+		all := one("listeners."+kind, "none")
 		for i, l := range value.items {
 			address := l.text
 			if len(l.items) == 2 {
-				address = l.items[0].text + ":" + l.items[1].text
+				address = l.items[0].String() + ":" + l.items[1].text
 			}
 			all = append(all, one(fmt.Sprintf("listeners.%s.%d", kind, i+1), address)...)
 		}
@@ -79,6 +76,17 @@ func flatten(app, key string, value term, origin string) []entry {
 			all = append(all, one(key+"."+u.text, "true")...)
 		}
 		return all
+	case "default_user_tags":
+		all := one(key+".administrator", "false")
+		for _, tag := range value.items {
+			all = append(all, one(key+"."+tag.text, "true")...)
+		}
+		return all
+	case "cluster_nodes": // {[rabbit@a, rabbit@b], disc}, or only the list
+		if value.kind == '{' && len(value.items) > 0 {
+			value = value.items[0]
+		}
+		key = "cluster_formation.classic_config.nodes"
 	case "vm_memory_high_watermark", "disk_free_limit":
 		if len(value.items) == 2 { // {absolute, "2GB"}, {mem_relative, 1.5}
 			return one(key+"."+strings.TrimPrefix(value.items[0].text, "mem_"), value.items[1].text)
@@ -88,17 +96,44 @@ func flatten(app, key string, value term, origin string) []entry {
 		}
 		return one(key+".relative", value.text)
 	}
-	if value.kind == '[' && len(value.items) > 0 { // options: [{certfile, "..."}, {verify, verify_peer}]
-		var all []entry
-		for _, pair := range value.items {
-			if len(pair.items) != 2 {
-				return one(key, "[...]")
-			}
-			all = append(all, one(key+"."+pair.items[0].text, pair.items[1].text)...)
-		}
-		return all
+	if value.kind != '[' {
+		return one(key, value.String())
 	}
-	return one(key, value.text)
+	var all []entry
+	for i, item := range value.items { // options, like {verify, verify_peer}, or plain values
+		name := strconv.Itoa(i + 1)
+		if item.kind == '{' && len(item.items) == 2 && key != "auth_backends" {
+			name, item = item.items[0].text, item.items[1]
+		}
+		all = append(all, flatten(app, key+"."+name, item, origin)...)
+	}
+	return all
+}
+
+// confName translates the names that differ between advanced.config and rabbitmq.conf.
+var confName = strings.NewReplacer(
+	".tcp_config.cowboy_opts.", ".tcp.", ".ssl_config.cowboy_opts.", ".ssl.", ".listener.cowboy_opts.", ".listener.",
+	".tcp_config.", ".tcp.", ".ssl_config.", ".ssl.", "formation.peer_discovery_k8s.", "formation.k8s.", "formation.peer_discovery_dns.", "formation.dns.",
+	"definitions.local_path", "definitions.local.path", ".cors_allow_origins", ".cors.allow_origins", "permit_deprecated_features.", "deprecated_features.permit.",
+)
+
+// String returns a term as a value of rabbitmq.conf. A tuple is an IPv4 address, an encrypted value,
+// or its items with commas.
+func (t term) String() string {
+	if t.kind == 0 {
+		return t.text
+	}
+	var items []string
+	for _, item := range t.items {
+		items = append(items, item.String())
+	}
+	switch {
+	case len(items) == 4:
+		return strings.Join(items, ".")
+	case len(items) == 2 && items[0] == "encrypted":
+		return strings.Join(items, ":")
+	}
+	return strings.Join(items, ",")
 }
 
 // A term is a list ('['), a tuple ('{') or anything else (0), as text.

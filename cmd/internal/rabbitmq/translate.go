@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,236 +21,58 @@ import (
 type translation struct {
 	env       Lookup
 	settings  map[string]Value
-	missed    []missed
-	nodes     []string          // of cluster_formation.classic_config
-	kept      map[string]string // values that finish needs, by key
 	seedPeers []string
+
+	unneeded []string
+	warned   map[string][]string // keys by effect
+	refused  []string            // a sentence for each key
+
+	// These are for finish.
+	kept       map[string]string // by key
+	nodes      []string          // of cluster_formation.classic_config
+	listeners  map[string]string // addresses by flag
+	tls        map[tlsOption][]entry
+	vhostRules map[string]*vhostRule // by the key without its field
 }
 
-// A rule translates a key. The key may end in "*", which matches any text.
-type rule struct {
-	key  string
-	flag string // Warren's flag
-	// convert translates the value; nil: it does not change.
-	convert func(string) (string, error)
-	// apply handles keys that are more than the value of a flag; part is what the * matches.
-	apply func(t *translation, part string, e entry) error
-	// same lists values that match what Warren does anyway, separated by blanks; "*" is any.
-	same string
-	// effect says what differs if Warren cannot do what the key asks for. Empty: Warren does not need
-	// the key.
-	effect string
-}
-
-// Effects of missing features.
-const (
-	noSTOMP      = "STOMP is not supported: nothing listens on ports 15674 and 61613"
-	oneWebPath   = "MQTT over WebSockets is at /ws"
-	noStreams    = "the stream protocol is not supported: nothing listens on port 5552; AMQP 0-9-1 clients can use streams"
-	noBackends   = "only the broker's own users can log in, not those of LDAP, HTTP or OAuth 2"
-	noDiscovery  = "nodes find each other only by classic_config, dns or k8s: this node does not join others"
-	noUsers      = "only default_user is created: import the others with load_definitions, or use rabbitmqctl add_user"
-	noNewVHosts  = "new vhosts get no limits and policies: use rabbitmqctl set_vhost_limits and set_policy, or load_definitions"
-	noPassword   = "private keys with a password cannot be read: store tls-key without one"
-	noFederation = "federation is not supported: use shovels"
-	onlyFiles    = "definitions are imported from a file, not from a URL"
-	ownRights    = "default_user is an administrator with all permissions in default_vhost"
-	oneCert      = "all listeners share the certificate of ssl_options"
-	noMetricsTLS = "the metrics port has no TLS: scrape /metrics on the HTTPS port of the management API"
-	oldTLS       = "clients need TLS 1.2 or newer"
-	unknownKey   = "unknown keys and plugins have no effect"
-)
-
-// erlangArguments matches the arguments of the Erlang VM, which Warren does not need.
-const erlangArguments = "argument *"
-
-// rules are tried in order. The first one that matches a key applies.
-var rules = []rule{
-	{key: "listeners.tcp", flag: "amqp-addr", apply: listener("amqp-addr", amqpPort)},
-	{key: "listeners.tcp.*", flag: "amqp-addr", apply: listener("amqp-addr", amqpPort)},
-	{key: "listeners.ssl", flag: "amqps-addr", apply: listener("amqps-addr", amqpsPort)},
-	{key: "listeners.ssl.*", flag: "amqps-addr", apply: listener("amqps-addr", amqpsPort)},
-	{key: "ssl_options.cacertfile", flag: "tls-ca"},
-	{key: "ssl_options.certfile", flag: "tls-cert"},
-	{key: "ssl_options.keyfile", flag: "tls-key"},
-	{key: "ssl_options.verify", flag: "tls-verify"},
-	{key: "ssl_options.fail_if_no_peer_cert", flag: "tls-fail-if-no-peer-cert"},
-	{key: "ssl_options.versions.*", flag: "tls-min-version", apply: tlsVersion},
-	{key: "ssl_cert_login_from", flag: "ssl-cert-login-from"},
-	{key: "ssl_cert_login_san_type", flag: "ssl-cert-login-san-type"},
-	{key: "ssl_cert_login_san_index", flag: "ssl-cert-login-san-index"},
-	{key: "ssl_options.password", effect: noPassword},
-	{key: "ssl_options.*"},
-	{key: "auth_mechanisms.*", same: "PLAIN AMQPLAIN EXTERNAL ANONYMOUS", effect: noBackends},
-	{key: "auth_backends.*", same: "internal rabbit_auth_backend_internal", effect: noBackends},
-	{key: "auth_ldap.*", effect: noBackends},
-	{key: "auth_http.*", effect: noBackends},
-	{key: "auth_oauth2.*", effect: noBackends},
-	{key: "proxy_protocol", flag: "proxy-protocol", apply: proxyProtocol("amqp")},
-	{key: "tcp_listen_options.*"},
-	{key: "num_acceptors.*"},
-
-	{key: "management.tcp.port", flag: "http-addr", apply: port("http-addr")},
-	{key: "management.tcp.ip", flag: "http-addr", apply: host("http-addr", httpPort)},
-	{key: "management.listener.port", flag: "http-addr", apply: port("http-addr")},
-	{key: "management.listener.ip", flag: "http-addr", apply: host("http-addr", httpPort)},
-	{key: "management.listener.ssl", same: "false"},
-	{key: "management.ssl.port", flag: "https-addr", apply: port("https-addr")},
-	{key: "management.ssl.ip", flag: "https-addr", apply: host("https-addr", httpsPort)},
-	{key: "management.ssl.certfile", flag: "tls-cert", apply: sameCertificate("tls-cert")},
-	{key: "management.ssl.keyfile", flag: "tls-key", apply: sameCertificate("tls-key")},
-	{key: "management.ssl.cacertfile", flag: "tls-ca", apply: sameCertificate("tls-ca")},
-	{key: "management.path_prefix", flag: "http-path-prefix"},
-	{key: "management.oauth*", effect: noBackends},
-	{key: "prometheus.tcp.port", flag: "metrics-addr", apply: port("metrics-addr")},
-	{key: "prometheus.tcp.ip", flag: "metrics-addr", apply: host("metrics-addr", metricsPort)},
-	{key: "prometheus.ssl.*", effect: noMetricsTLS},
-	{key: "prometheus.*"},
-	{key: "management_agent.*"},
-
-	{key: "load_definitions", flag: "load-definitions"},
-	{key: "management.load_definitions", flag: "load-definitions"},
-	{key: "management.*"},
-	{key: "definitions.import_backend", same: "local_filesystem rabbit_definitions_import_local_filesystem", effect: onlyFiles},
-	{key: "definitions.local.path", flag: "load-definitions"},
-	{key: "definitions.skip_if_unchanged", same: "*"},
-
-	{key: "default_user", flag: "default-user"},
-	{key: "default_pass", flag: "default-pass"},
-	{key: "default_vhost", flag: "default-vhost"},
-	{key: "default_user_tags.administrator", same: "true", effect: ownRights},
-	{key: "default_user_tags.*", same: "false", effect: ownRights},
-	{key: "default_permissions.*", same: ".*", effect: ownRights},
-	{key: "default_users.*", effect: noUsers},
-	{key: "default_limits.*", effect: noNewVHosts},
-	{key: "default_policies.*", effect: noNewVHosts},
-	{key: "loopback_users", flag: "loopback-users", apply: loopbackUsers},
-	{key: "loopback_users.*", flag: "loopback-users", apply: loopbackUsers},
-	{key: "anonymous_login_user", flag: "anonymous-login-user", convert: unlessNone},
-	{key: "anonymous_login_pass", flag: "anonymous-login-pass"},
-
-	{key: "heartbeat", flag: "heartbeat", convert: unit("s")},
-	{key: "handshake_timeout", flag: "handshake-timeout", convert: unit("ms")},
-	{key: "frame_max", flag: "frame-max"},
-	{key: "channel_max", flag: "channel-max"},
-	{key: "channel_max_per_node", flag: "channel-max-per-node", convert: zeroIfInfinite},
-	{key: "connection_max", flag: "connection-max", convert: zeroIfInfinite},
-	{key: "consumer_max_per_channel", flag: "consumer-max-per-channel", convert: zeroIfInfinite},
-	{key: "max_message_size", flag: "max-message-size", convert: messageSize},
-	{key: "consumer_timeout", flag: "consumer-timeout", convert: consumerTimeout},
-
-	{key: "vm_memory_high_watermark.relative", flag: "memory-high-watermark"},
-	{key: "vm_memory_high_watermark.absolute", flag: "memory-high-watermark", convert: size},
-	{key: memoryKey, flag: "memory-high-watermark", apply: keep},
-	{key: "vm_memory_*"},
-	{key: "disk_free_limit.absolute", flag: "disk-free-limit", convert: size},
-	{key: "disk_free_limit.relative", flag: "disk-free-limit", convert: partOfMemory},
-
-	{key: "log.console", same: "true"},
-	{key: "log.console.level", flag: "log-level", convert: logLevel},
-	{key: "log.file.level", flag: "log-level", convert: logLevel},
-	{key: "log.default.level", flag: "log-level", convert: logLevel},
-	{key: "log.console.formatter", flag: "log-format", apply: logFormat},
-	{key: "log.*"},
-	{key: "log_levels*"},
-
-	{key: "cluster_name", flag: "cluster-name"},
-	{key: backendKey, same: "classic_config rabbit_peer_discovery_classic_config dns rabbit_peer_discovery_dns " + k8sBackends, effect: noDiscovery},
-	{key: seedNodeKey, flag: "join", apply: keep},
-	{key: ordinalStartKey, flag: "join", apply: keep},
-	{key: "cluster_formation.classic_config.nodes.*", flag: "join", apply: func(t *translation, _ string, e entry) error {
-		if !slices.Contains(t.nodes, e.value) {
-			t.nodes = append(t.nodes, e.value)
-		}
-		return nil
-	}},
-	{key: "cluster_formation.dns.hostname", flag: "join", convert: func(name string) (string, error) { return net.JoinHostPort(name, clusterPort), nil }},
-	{key: "cluster_formation.target_cluster_size_hint", flag: "expect"},
-	{key: "cluster_formation.*"},
-	{key: "cluster_partition_handling"},
-	{key: "cluster_keepalive_interval"},
-	{key: "default_queue_type", flag: "default-queue-type", convert: queueType},
-	{key: "queue_master_locator"},
-	{key: "queue_leader_locator"},
-	{key: "queue_index_embed_msgs_below"},
-	{key: "classic_queue.*"},
-	{key: "quorum_queue.*"},
-	{key: "raft.*"},
-	{key: "msg_store_*"},
-	{key: "mirroring_*"},
-	{key: "collect_statistics*"},
-	{key: "net_ticktime"},
-	{key: "delegate_count"},
-	{key: "hipe_compile"},
-	{key: "reverse_dns_lookups"},
-	{key: "password_hashing_module"},
-	{key: "distribution.*"},
-	{key: "deprecated_features.*"},
-
-	{key: erlangArguments},
-
-	{key: "mqtt.listeners.tcp", flag: "mqtt-addr", apply: listener("mqtt-addr", mqttPort)},
-	{key: "mqtt.listeners.tcp.*", flag: "mqtt-addr", apply: listener("mqtt-addr", mqttPort)},
-	{key: "mqtt.listeners.ssl", flag: "mqtts-addr", apply: listener("mqtts-addr", mqttsPort)},
-	{key: "mqtt.listeners.ssl.*", flag: "mqtts-addr", apply: listener("mqtts-addr", mqttsPort)},
-	{key: "mqtt.vhost", flag: "mqtt-vhost"},
-	{key: "mqtt.allow_anonymous", flag: "mqtt-allow-anonymous"},
-	{key: "mqtt.exchange", flag: "mqtt-exchange"},
-	{key: "mqtt.prefetch", flag: "mqtt-prefetch"},
-	{key: "mqtt.topic_alias_maximum", flag: "mqtt-topic-alias-max"},
-	{key: "mqtt.max_session_expiry_interval_seconds", flag: "mqtt-max-session-expiry", convert: mqttExpiry},
-	{key: "mqtt.proxy_protocol", flag: "proxy-protocol", apply: proxyProtocol("mqtt")},
-	{key: "mqtt.*"},
-	{key: "web_mqtt.tcp.listener", flag: "web-mqtt-addr", apply: listener("web-mqtt-addr", webMQTTPort)},
-	{key: "web_mqtt.tcp.port", flag: "web-mqtt-addr", apply: port("web-mqtt-addr")},
-	{key: "web_mqtt.tcp.ip", flag: "web-mqtt-addr", apply: host("web-mqtt-addr", webMQTTPort)},
-	{key: "web_mqtt.ssl.listener", flag: "web-mqtts-addr", apply: listener("web-mqtts-addr", webMQTTSPort)},
-	{key: "web_mqtt.ssl.port", flag: "web-mqtts-addr", apply: port("web-mqtts-addr")},
-	{key: "web_mqtt.ssl.ip", flag: "web-mqtts-addr", apply: host("web-mqtts-addr", webMQTTSPort)},
-	{key: "web_mqtt.ssl.certfile", flag: "tls-cert", apply: sameCertificate("tls-cert")},
-	{key: "web_mqtt.ssl.keyfile", flag: "tls-key", apply: sameCertificate("tls-key")},
-	{key: "web_mqtt.ssl.cacertfile", flag: "tls-ca", apply: sameCertificate("tls-ca")},
-	{key: "web_mqtt.ws_path", same: "/ws", effect: oneWebPath},
-	{key: "web_mqtt.proxy_protocol", flag: "proxy-protocol", apply: proxyProtocol("web-mqtt")},
-	{key: "web_mqtt.*"},
-	{key: "stomp.*", effect: noSTOMP},
-	{key: "web_stomp.*", effect: noSTOMP},
-	{key: "stream.*", effect: noStreams},
-	{key: "plugin rabbitmq_stomp", effect: noSTOMP},
-	{key: "plugin rabbitmq_web_stomp*", effect: noSTOMP},
-	{key: "plugin rabbitmq_stream*", effect: noStreams},
-	{key: "plugin rabbitmq_auth_backend_*", effect: noBackends},
-	{key: "plugin rabbitmq_federation*", effect: noFederation},
-	{key: "plugin rabbitmq_peer_discovery_*", effect: noDiscovery},
-}
-
-// find returns the rule for a key, and what its * matches; nil if there is none.
-func find(key string) (r *rule, part string) {
-	for i := range rules {
-		r := &rules[i]
-		prefix, many := strings.CutSuffix(r.key, "*")
-		part, ok := strings.CutPrefix(key, prefix)
-		if ok && (many || part == "") {
-			return r, part
-		}
+func newTranslation(env Lookup) *translation {
+	return &translation{
+		env: env, settings: map[string]Value{}, warned: map[string][]string{}, kept: map[string]string{},
+		listeners: map[string]string{}, tls: map[tlsOption][]entry{}, vhostRules: map[string]*vhostRule{},
 	}
-	return nil, ""
 }
 
 // key applies one entry.
-func (t *translation) key(e entry) error {
+func (t *translation) key(e entry) (err error) {
 	r, part := find(e.key)
 	switch {
 	case r == nil:
+		t.refuse(e, unknownKey)
+	case r.tunes != "":
+		t.unneeded = append(t.unneeded, e.key)
+	case strings.HasPrefix(e.value, "encrypted:") && r.effect == "":
+		t.refuse(e, encrypted)
 	case r.apply != nil:
 		return r.apply(t, part, e)
+	case r.convert != nil:
+		e.value, err = r.convert(e.value)
+		fallthrough
 	case r.flag != "":
-		return t.set(r, e)
-	case r.same == "*" || slices.Contains(strings.Fields(r.same), e.value):
+		t.setFrom(r.flag, e.value, e)
+	case slices.Contains(strings.Fields(r.same), e.value):
 		return keep(t, part, e)
+	case r.refuse != "" && r.same != "":
+		t.refuse(entry{key: e.String(), origin: e.origin}, r.refuse)
+	case r.refuse != "":
+		t.refuse(e, r.refuse)
+	default:
+		t.warn(e.key, r.effect)
 	}
-	t.miss(e.key, "")
-	return nil
+	return err
+}
+
+func (t *translation) setFrom(flag, text string, e entry) {
+	t.settings[flag] = Value{text, e.origin + ": " + e.key}
 }
 
 // keep saves a value for finish.
@@ -258,57 +81,26 @@ func keep(t *translation, _ string, e entry) error {
 	return nil
 }
 
-// A missed key was not translated. An empty effect stands for the effect of the key's rule.
-type missed struct{ key, effect string }
+func (t *translation) warn(key, effect string) { t.warned[effect] = append(t.warned[effect], key) }
 
-func (t *translation) miss(key, effect string) { t.missed = append(t.missed, missed{key, effect}) }
+// refuse does not show the value, which may be a secret.
+func (t *translation) refuse(e entry, reason string) {
+	t.refused = append(t.refused, fmt.Sprintf("%s: %s: %s", e.origin, e.key, reason))
+}
 
 func (t *translation) notes() Notes {
 	sorted := func(keys []string) []string {
 		slices.Sort(keys)
 		return slices.Compact(keys)
 	}
-	var n Notes
-	byEffect := map[string][]string{}
-	for _, m := range t.missed {
-		if r, _ := find(m.key); m.effect == "" && r == nil {
-			m.effect = unknownKey
-		} else if m.effect == "" {
-			m.effect = r.effect
-		}
-		if m.effect == "" {
-			n.Unneeded = append(n.Unneeded, m.key)
-		} else {
-			byEffect[m.effect] = append(byEffect[m.effect], m.key)
-		}
-	}
-	n.Unneeded = sorted(n.Unneeded)
-	for _, effect := range slices.Sorted(maps.Keys(byEffect)) {
-		n.Missing = append(n.Missing, Missing{effect, sorted(byEffect[effect])})
+	n := Notes{Unneeded: sorted(t.unneeded)}
+	for _, effect := range slices.Sorted(maps.Keys(t.warned)) {
+		n.Missing = append(n.Missing, Missing{effect, sorted(t.warned[effect])})
 	}
 	return n
 }
 
-// errNoMeaning is the error of convert for a value that Warren does not support.
-var errNoMeaning = errors.New("no counterpart")
-
-func (t *translation) set(r *rule, e entry) error {
-	text := e.value
-	if r.convert != nil {
-		var err error
-		if text, err = r.convert(text); errors.Is(err, errNoMeaning) {
-			t.miss(e.key, "")
-			return nil
-		} else if err != nil {
-			return err
-		}
-	}
-	t.settings[r.flag] = Value{text, e.origin + ": " + e.key}
-	return nil
-}
-
-// listener sets an address from 5672, 127.0.0.1:5672 or "none". Warren has one listener of each
-// kind: the last one wins.
+// listener sets an address from 5672, 127.0.0.1:5672 or "none".
 func listener(flag, usual string) func(*translation, string, entry) error {
 	return func(t *translation, _ string, e entry) error {
 		address := e.value
@@ -322,16 +114,41 @@ func listener(flag, usual string) func(*translation, string, entry) error {
 		default:
 			address = net.JoinHostPort(strings.Trim(address[:i], "[]"), address[i+1:])
 		}
-		t.settings[flag] = Value{address, e.origin + ": " + e.key}
+		if e.value == "none" || strings.HasPrefix(e.origin, envPrefix+"SSL") { // other keys replace these
+			delete(t.listeners, flag)
+		} else {
+			address = t.mergeListeners(t.listeners[flag], address, e)
+			t.listeners[flag] = address
+		}
+		t.setFrom(flag, address, e)
 		return nil
 	}
+}
+
+// mergeListeners returns one address for two listeners of a kind. The first may be empty.
+func (t *translation) mergeListeners(first, second string, e entry) string {
+	if first == "" || first == second {
+		return second
+	}
+	host1, port1, _ := net.SplitHostPort(first)
+	host2, port2, _ := net.SplitHostPort(second)
+	ip1, ip2 := net.ParseIP(cmp.Or(host1, "::")), net.ParseIP(cmp.Or(host2, "::"))
+	switch {
+	case port1 == port2 && (ip1.IsUnspecified() || ip2.IsUnspecified()):
+		return ":" + port1
+	case port1 == port2 && ip1.IsLoopback() && ip2.IsLoopback():
+		t.warn(e.key, oneLoopback)
+	default:
+		t.refuse(e, oneListener)
+	}
+	return first
 }
 
 // port and host set the two parts of an address, in either order.
 func port(flag string) func(*translation, string, entry) error {
 	return func(t *translation, _ string, e entry) error {
 		before, _, _ := net.SplitHostPort(t.settings[flag].Text)
-		t.settings[flag] = Value{net.JoinHostPort(before, e.value), e.origin + ": " + e.key}
+		t.setFrom(flag, net.JoinHostPort(before, e.value), e)
 		return nil
 	}
 }
@@ -339,36 +156,40 @@ func port(flag string) func(*translation, string, entry) error {
 func host(flag, usual string) func(*translation, string, entry) error {
 	return func(t *translation, _ string, e entry) error {
 		_, before, _ := net.SplitHostPort(t.settings[flag].Text)
-		t.settings[flag] = Value{net.JoinHostPort(e.value, cmp.Or(before, usual)), e.origin + ": " + e.key}
+		t.setFrom(flag, net.JoinHostPort(e.value, cmp.Or(before, usual)), e)
 		return nil
 	}
 }
 
-// sameCertificate uses the certificate of the HTTP API for all listeners, unless ssl_options name
-// one.
-func sameCertificate(flag string) func(*translation, string, entry) error {
-	return func(t *translation, _ string, e entry) error {
-		if before, set := t.settings[flag]; set && before.Text != e.value {
-			t.miss(e.key, oneCert)
-			return nil
-		}
-		t.settings[flag] = Value{e.value, e.origin + ": " + e.key}
-		return nil
-	}
+// add appends an item to the list of a flag.
+func (t *translation) add(flag, item string, e entry) {
+	t.setFrom(flag, strings.Trim(t.settings[flag].Text+","+item, ","), e)
 }
 
-// tlsVersion keeps the oldest version in the list that Warren speaks.
-func tlsVersion(t *translation, _ string, e entry) error {
-	version := strings.TrimPrefix(e.value, "tlsv")
-	if version != "1.2" && version != "1.3" {
-		t.miss(e.key+" = "+e.value, oldTLS)
-		return nil
+func mechanism(t *translation, _ string, e entry) error {
+	t.add("auth-mechanisms", e.value, e)
+	return nil
+}
+
+// userTag reads "default_user_tags.TAG = true". Any such key replaces the default tags.
+func userTag(t *translation, tag string, e entry) error {
+	if e.value == "false" {
+		tag = ""
+	} else if e.value != "true" {
+		return errors.New("must be true or false")
 	}
-	if before, set := t.settings["tls-min-version"]; !set || version < before.Text {
-		t.settings["tls-min-version"] = Value{version, e.origin + ": " + e.key}
+	t.add("default-user-tags", tag, e)
+	return nil
+}
+
+func clusterNode(t *translation, _ string, e entry) error {
+	if !slices.Contains(t.nodes, e.value) {
+		t.nodes = append(t.nodes, e.value)
 	}
 	return nil
 }
+
+func withClusterPort(name string) (string, error) { return net.JoinHostPort(name, clusterPort), nil }
 
 // loopbackUsers reads "loopback_users = none" and "loopback_users.NAME = true".
 func loopbackUsers(t *translation, name string, e entry) error {
@@ -386,7 +207,7 @@ func loopbackUsers(t *translation, name string, e entry) error {
 	case e.value == "true":
 		users = append(users, name)
 	}
-	t.settings["loopback-users"] = Value{strings.Join(users, ","), e.origin + ": " + e.key}
+	t.setFrom("loopback-users", strings.Join(users, ","), e)
 	return nil
 }
 
@@ -400,7 +221,7 @@ func proxyProtocol(port string) func(*translation, string, entry) error {
 		} else if e.value != "false" {
 			return errors.New("must be true or false")
 		}
-		t.settings["proxy-protocol"] = Value{strings.Join(ports, ","), e.origin + ": " + e.key}
+		t.setFrom("proxy-protocol", strings.Join(ports, ","), e)
 		return nil
 	}
 }
@@ -409,7 +230,7 @@ func logFormat(t *translation, _ string, e entry) error {
 	if e.value != "json" {
 		return nil // text is the default
 	}
-	t.settings["log-format"] = Value{"json", e.origin + ": " + e.key}
+	t.setFrom("log-format", "json", e)
 	return nil
 }
 
@@ -417,19 +238,39 @@ func unit(suffix string) func(string) (string, error) {
 	return func(s string) (string, error) {
 		if n, err := strconv.Atoi(s); err != nil || n < 0 {
 			return "", errors.New("must be a whole number")
-		} else if n == 0 {
-			return "", errNoMeaning
 		}
 		return s + suffix, nil
 	}
 }
 
-// mqttExpiry reads seconds, or infinity.
-func mqttExpiry(s string) (string, error) {
-	if s == "infinity" {
-		return "0", nil
+// mqttExpiry reads a number of some unit, or infinity.
+func mqttExpiry(suffix string) func(string) (string, error) {
+	return func(s string) (string, error) {
+		switch s {
+		case "infinity", "undefined":
+			return "0", nil
+		case "0": // Warren's 0 is infinity
+			return "", errors.New("must be at least one second")
+		}
+		return unit(suffix)(s)
 	}
-	return unit("s")(s)
+}
+
+// channelMax replaces 0, which is no limit, with the protocol's limit.
+func channelMax(s string) (string, error) {
+	if s == "0" {
+		return "65535", nil
+	}
+	return s, nil
+}
+
+// prefetch reads {false, N}. With true, the limit would be the channel's.
+func prefetch(s string) (string, error) {
+	n, ok := strings.CutPrefix(s, "false,")
+	if !ok {
+		return "", errors.New("must be {false, N}: the default applies to each consumer")
+	}
+	return n, nil
 }
 
 // queueType also reads the names of RabbitMQ's modules, such as rabbit_quorum_queue.
@@ -456,7 +297,7 @@ func partOfMemory(s string) (string, error) {
 	case err != nil || !(part >= 0 && part < 1000):
 		return "", errors.New("must be a number, like 1.5")
 	case memory == 0:
-		return "", errNoMeaning
+		return "", errors.New("the size of the memory is unknown: use disk_free_limit.absolute")
 	}
 	return strconv.FormatInt(int64(part*float64(memory)), 10), nil
 }
@@ -475,15 +316,19 @@ func zeroIfInfinite(s string) (string, error) {
 	return s, nil
 }
 
-// mostMessage is the largest --max-message-size, in bytes; RabbitMQ's default is above it.
-const mostMessage = 40 << 20
+// maxMessage is the largest --max-message-size, in bytes. The default of RabbitMQ 3 is above it.
+const maxMessage = 40 << 20
 
-func messageSize(s string) (string, error) {
-	n, err := strconv.Atoi(s)
+func messageSize(t *translation, _ string, e entry) error {
+	n, err := strconv.Atoi(e.value)
 	if err != nil {
-		return "", errors.New("must be a number of bytes")
+		return errors.New("must be a number of bytes")
 	}
-	return strconv.Itoa(min(n, mostMessage)), nil
+	if n > maxMessage {
+		t.warn(e.key, largeMessage)
+	}
+	t.setFrom("max-message-size", strconv.Itoa(min(n, maxMessage)), e)
+	return nil
 }
 
 // size translates RabbitMQ's units, of which k, M and G are powers of 1024.
@@ -516,8 +361,7 @@ func logLevel(s string) (string, error) {
 	return "", fmt.Errorf("%q is not a log level", s)
 }
 
-// variables applies the RABBITMQ_* variables, except those that Warren reads itself, such as
-// RABBITMQ_DEFAULT_USER.
+// variables applies the RABBITMQ_* variables.
 func (t *translation) variables() error {
 	set := func(name, flag string, convert func(string) (string, error)) error {
 		text, ok := t.env(name)
@@ -533,13 +377,18 @@ func (t *translation) variables() error {
 		t.settings[flag] = Value{text, name}
 		return nil
 	}
-	address := func(port string) (string, error) {
+	address := func(string) (string, error) {
 		ip, _ := t.env("RABBITMQ_NODE_IP_ADDRESS")
-		return net.JoinHostPort(ip, port), nil
+		port, _ := t.env("RABBITMQ_NODE_PORT")
+		return net.JoinHostPort(ip, cmp.Or(port, amqpPort)), nil
 	}
 	return errors.Join(
 		set("RABBITMQ_NODENAME", "node-name", nil),
 		set("RABBITMQ_NODE_PORT", "amqp-addr", address),
+		set("RABBITMQ_NODE_IP_ADDRESS", "amqp-addr", address),
+		set("RABBITMQ_DEFAULT_VHOST", "default-vhost", nil),
+		set("RABBITMQ_DEFAULT_USER", "default-user", nil),
+		set("RABBITMQ_DEFAULT_PASS", "default-pass", nil),
 		set("RABBITMQ_DEFAULT_USER_FILE", "default-user", fileContent),
 		set("RABBITMQ_DEFAULT_PASS_FILE", "default-pass", fileContent),
 		set("RABBITMQ_ERLANG_COOKIE", "cluster-secret", func(cookie string) (string, error) { return secretOf(cookie), nil }),
@@ -553,11 +402,14 @@ func tlsVariables(env Lookup) []entry {
 	var all []entry
 	add := func(variable, key string) {
 		if value, _ := env(variable); value != "" {
-			all = append(all, entry{key, boolean(value), variable})
+			if strings.HasSuffix(key, "peer_cert") {
+				value = boolean(value)
+			}
+			all = append(all, entry{key, value, variable})
 		}
 	}
 	for _, v := range []struct{ variable, options string }{{"RABBITMQ_SSL_", "ssl_options."}, {"RABBITMQ_MANAGEMENT_SSL_", "management.ssl."}} {
-		for _, name := range []string{"CERTFILE", "KEYFILE", "CACERTFILE", "VERIFY", "FAIL_IF_NO_PEER_CERT"} {
+		for _, name := range []string{"CERTFILE", "KEYFILE", "CACERTFILE", "VERIFY", "FAIL_IF_NO_PEER_CERT", "DEPTH"} {
 			add(v.variable+name, v.options+strings.ToLower(name))
 		}
 	}
@@ -573,24 +425,28 @@ func tlsVariables(env Lookup) []entry {
 	return all
 }
 
+// vmFlag matches the start of an argument of the Erlang VM.
+var vmFlag = regexp.MustCompile(`\s[-+][a-zA-Z]`)
+
 // arguments reads keys from the command line of the Erlang VM: -rabbit key value key value -kernel
 // ...
-func (t *translation) arguments() []entry {
-	const variable = "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS"
+func (t *translation) arguments(variable string) []entry {
 	text, _ := t.env(variable)
 	var all []entry
-	for _, section := range strings.Split(" "+text, " -")[1:] {
-		app, pairs, _ := strings.Cut(strings.TrimSpace(section), " ")
-		if app == "setcookie" {
-			t.settings["cluster-secret"] = Value{secretOf(strings.TrimSpace(pairs)), variable}
-			continue
+	sections := vmFlag.ReplaceAllStringFunc(" "+text, func(start string) string { return "\x00" + start[1:] })
+	for _, section := range strings.Split(sections, "\x00")[1:] {
+		flag := strings.Fields(section)[0]
+		rest := strings.TrimSpace(section[len(flag):])
+		switch entries, err := parseArguments(flag[1:], rest, variable); {
+		case flag == "-setcookie":
+			t.settings["cluster-secret"] = Value{secretOf(rest), variable}
+		case !strings.HasPrefix(flag, "-rabbit"):
+			all = append(all, entry{"argument " + flag, rest, variable})
+		case err != nil:
+			t.refuse(entry{key: flag, origin: variable}, notParsed)
+		default:
+			all = append(all, entries...)
 		}
-		entries, err := parseArguments(app, pairs, variable)
-		if err != nil || !strings.HasPrefix(app, "rabbit") {
-			t.miss("argument -"+app, "") // about the Erlang VM
-			continue
-		}
-		all = append(all, entries...)
 	}
 	return all
 }
@@ -598,7 +454,7 @@ func (t *translation) arguments() []entry {
 // DefaultLogin returns the login that RabbitMQ's image gives the first user by variables; empty
 // where none is set.
 func DefaultLogin(env Lookup) (user, password string) {
-	env = withBitnami(env)
+	env = toolEnv(env)
 	if isBitnami(env) {
 		user, password = bitnamiUser, bitnamiPassword
 	}
@@ -615,7 +471,7 @@ func DefaultLogin(env Lookup) (user, password string) {
 
 // NodeName returns the name that variables give the node, or "".
 func NodeName(env Lookup) string {
-	name, _ := withBitnami(env)("RABBITMQ_NODENAME")
+	name, _ := toolEnv(env)("RABBITMQ_NODENAME")
 	return name
 }
 
@@ -627,7 +483,9 @@ func fileContent(name string) (string, error) {
 // DataDir returns the data directory. It is below RabbitMQ's own directory, because volumes are
 // mounted there or above it. Its name does not depend on the host name, which changes with each new
 // container.
-func DataDir(env Lookup) string {
+func DataDir(env Lookup) string { return dataDir(toolEnv(env)) }
+
+func dataDir(env Lookup) string {
 	dir, _ := env("RABBITMQ_MNESIA_DIR")
 	base, _ := env("RABBITMQ_MNESIA_BASE")
 	// The image has no /bitnami, so a volume is mounted there or below. A node never leaves its data.
@@ -674,7 +532,7 @@ const cookieFile = "/var/lib/rabbitmq/.erlang.cookie"
 
 // finish sets what depends on several keys.
 func (t *translation) finish() error {
-	t.settings["data-dir"] = Value{DataDir(t.env), "RABBITMQ_MNESIA_DIR"}
+	t.settings["data-dir"] = Value{dataDir(t.env), "RABBITMQ_MNESIA_DIR"}
 	name, set := t.settings["node-name"]
 	if !set {
 		host, err := os.Hostname()
@@ -712,5 +570,48 @@ func (t *translation) finish() error {
 	if (t.settings["join"].Text != "" || t.settings["cluster-secret"].Text != "") && host != "localhost" {
 		t.settings["cluster-advertise"] = Value{net.JoinHostPort(host, clusterPort), name.Origin}
 	}
-	return t.overrideMemory()
+	t.finishTLS()
+	t.finishAnonymous()
+	return errors.Join(t.finishTimeout(), t.overrideMemory())
+}
+
+// finishAnonymous follows RabbitMQ, where both protocols log in as anonymous_login_user, and that is
+// guest by default.
+func (t *translation) finishAnonymous() {
+	user, set := t.settings["anonymous-login-user"]
+	mechanisms := t.settings["auth-mechanisms"]
+	switch {
+	case set && user.Text == "":
+		t.settings["mqtt-allow-anonymous"] = Value{"false", user.Origin}
+		return
+	case !set && !strings.Contains(mechanisms.Text, "ANONYMOUS"):
+		return
+	}
+	for _, flag := range []string{"anonymous-login-user", "anonymous-login-pass"} {
+		if _, set := t.settings[flag]; !set {
+			t.settings[flag] = Value{"guest", "default of RabbitMQ"}
+		}
+	}
+}
+
+// finishTimeout sets Warren's one timeout for logins to the longest of RabbitMQ's three.
+func (t *translation) finishTimeout() error {
+	const main = "handshake_timeout"
+	longest, origin := int64(0), ""
+	if t.kept[main] == "" {
+		longest = 10_000 // the default of both brokers
+	}
+	for _, key := range []string{main, "ssl_handshake_timeout", "mqtt.login_timeout"} {
+		ms, err := positive(cmp.Or(t.kept[key], "1"))
+		if err != nil {
+			return fmt.Errorf("%s %w", key, err)
+		}
+		if ms > longest {
+			longest, origin = ms, key
+		}
+	}
+	if origin != "" {
+		t.settings["handshake-timeout"] = Value{strconv.FormatInt(longest, 10) + "ms", origin}
+	}
+	return nil
 }

@@ -71,7 +71,7 @@ func loadValues(flags *pflag.FlagSet, env Lookup) (Values, error) {
 	if err != nil {
 		return Values{}, err
 	}
-	v := Values{AsRabbitMQ: file.rabbitMQ.Settings != nil, RabbitMQ: file.rabbitMQ.Notes, SeedPeers: file.rabbitMQ.SeedPeers}
+	v := Values{AsRabbitMQ: file.rabbitMQ.Settings != nil, RabbitMQ: file.rabbitMQ.Notes, SeedPeers: file.rabbitMQ.SeedPeers, VHostDefaults: file.rabbitMQ.VHostDefaults}
 	for _, s := range table {
 		text, origin := s.choose(flags, env, file)
 		if err := s.set(&v, text); err != nil {

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"warren/node/certs"
 )
 
 // A setter parses the text of one setting and stores it in its field.
@@ -237,6 +239,17 @@ func checkAddress(s string, dial bool) error {
 
 func list(at func(*Values) *[]string) setter {
 	return field(at, func(s string) ([]string, error) { return splitList(s), nil })
+}
+
+func parseCiphers(s string) (ids []uint16, _ error) {
+	for _, name := range splitList(s) {
+		id, ok := certs.CipherSuite(name)
+		if !ok {
+			return nil, fmt.Errorf("%q is not a supported cipher suite of TLS 1.2, like ECDHE-RSA-AES256-GCM-SHA384", name)
+		}
+		ids = append(ids, id)
+	}
+	return ids, nil
 }
 
 // someOf reads a list of known names.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"warren/cmd/internal/rabbitmq"
+	"warren/node/defaults"
 )
 
 //go:generate go run ./gen ../../../../docs/settings.md ../../../../docs/compose.md
@@ -21,15 +22,17 @@ type Values struct {
 	DataDir  string
 	NodeName string
 
-	AsRabbitMQ bool           // RabbitMQFlag names a configuration
-	RabbitMQ   rabbitmq.Notes // its untranslated part
-	SeedPeers  []string       // see rabbitmq.Config
+	AsRabbitMQ    bool           // RabbitMQFlag names a configuration
+	RabbitMQ      rabbitmq.Notes // its untranslated part
+	SeedPeers     []string       // see rabbitmq.Config
+	VHostDefaults defaults.Set   // see rabbitmq.Config
 
 	AMQPAddr         string
 	HTTPAddr         string
 	ClusterAddr      string
 	ClusterAdvertise string
 	MetricsAddr      string
+	MetricsPerObject bool
 	MQTTAddr         string
 	WebMQTTAddr      string
 
@@ -47,6 +50,8 @@ type Values struct {
 	TLSVerify            string
 	TLSFailIfNoPeerCert  bool
 	TLSMinVersion        string
+	TLSCiphers           []uint16 // nil: the defaults
+	TLSDepth             int      // intermediate CAs
 	SSLCertLoginFrom     string
 	SSLCertLoginSANType  string
 	SSLCertLoginSANIndex int
@@ -71,13 +76,18 @@ type Values struct {
 	AnonymousPass   string
 	LoopbackUsers   []string
 
+	DefaultUserTags          []string
+	AuthMechanisms           []string
+	LoadDefinitionsIfChanged bool
+
 	MaxMessageSize        int           // bytes
 	FrameMax              int           // bytes
 	ChannelMax            int           // channels
 	ChannelMaxPerNode     int           // channels; 0: no limit
 	ConnectionMax         int           // connections; 0: no limit
 	ConsumerMaxPerChannel int           // consumers; 0: no limit
-	Heartbeat             time.Duration // whole seconds
+	DefaultPrefetch       int           // messages; 0: no limit
+	Heartbeat             time.Duration // whole seconds; 0: none
 	HandshakeTimeout      time.Duration
 	ConsumerTimeout       time.Duration // 0: keep the cluster's value; below 0: none
 	DefaultQueueType      string        // empty: keep the cluster's value
@@ -110,6 +120,7 @@ type MQTT struct {
 	KeepAlive     time.Duration // 0: no limit
 
 	AllowAnonymous bool
+	CertLogin      bool
 }
 
 // A Watermark is an amount of memory. One of the fields is set.

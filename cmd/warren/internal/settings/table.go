@@ -55,6 +55,11 @@ var table = []*Setting{
 		set:     optionalListener(func(v *Values) *string { return &v.MetricsAddr }),
 	},
 	{
+		Flag: "metrics-per-object", Arg: "BOOL", Default: "false", Group: groupListen,
+		Meaning: "serve a series for each queue, connection and channel at /metrics of metrics-addr, instead of sums",
+		set:     boolean(func(v *Values) *bool { return &v.MetricsPerObject }),
+	},
+	{
 		Flag: "cluster-addr", Arg: "[HOST]:PORT", Default: ":" + clusterPort, Group: groupListen,
 		Meaning: "address for other nodes, TCP and UDP; keep clients out with a firewall; without a cluster-secret, only the loopback address",
 		set:     address(func(v *Values) *string { return &v.ClusterAddr }),
@@ -130,6 +135,16 @@ var table = []*Setting{
 		set:     oneOf(func(v *Values) *string { return &v.TLSMinVersion }, "1.2", "1.3"),
 	},
 	{
+		Flag: "tls-ciphers", Arg: "NAME,...", Default: "", Group: groupTLS,
+		Meaning: "cipher suites of TLS 1.2, by their IANA or OpenSSL names; those of TLS 1.3 are fixed; empty: Go's defaults",
+		set:     field(func(v *Values) *[]uint16 { return &v.TLSCiphers }, parseCiphers),
+	},
+	{
+		Flag: "tls-depth", Arg: "N", Default: "10", Group: groupTLS,
+		Meaning: "max intermediate CAs between a client certificate and a CA in tls-ca",
+		set:     number(func(v *Values) *int { return &v.TLSDepth }, 0, 255),
+	},
+	{
 		Flag: "ssl-cert-login-from", Arg: "NAME", Default: "distinguished_name", Group: groupTLS,
 		Meaning: "part of a client certificate that is its user name: distinguished_name, common_name or subject_alternative_name",
 		set:     oneOf(func(v *Values) *string { return &v.SSLCertLoginFrom }, "distinguished_name", "common_name", "subject_alternative_name"),
@@ -201,13 +216,18 @@ var table = []*Setting{
 	},
 	{
 		Flag: "default-user", Arg: "NAME", Default: "guest", Group: groupUsers, Fallback: "RABBITMQ_DEFAULT_USER",
-		Meaning: "first user of a new cluster, with the tag administrator; not created if the cluster has users or --load-definitions has an administrator",
+		Meaning: "first user of a new cluster; not created if the cluster has users or --load-definitions has an administrator",
 		set:     text(func(v *Values) *string { return &v.DefaultUser }),
 	},
 	{
 		Flag: "default-pass", Arg: "PASSWORD", Default: "guest", Group: groupUsers, Fallback: "RABBITMQ_DEFAULT_PASS", Secret: true,
 		Meaning: "password of the first user; prefer the variable or the file, because other users of the machine can read flags",
 		set:     text(func(v *Values) *string { return &v.DefaultPass }),
+	},
+	{
+		Flag: "default-user-tags", Arg: "NAME,...", Default: "administrator", Group: groupUsers,
+		Meaning: "tags of the first user",
+		set:     list(func(v *Values) *[]string { return &v.DefaultUserTags }),
 	},
 	{
 		Flag: "default-vhost", Arg: "NAME", Default: "/", Group: groupUsers, Fallback: "RABBITMQ_DEFAULT_VHOST",
@@ -218,6 +238,16 @@ var table = []*Setting{
 		Flag: "load-definitions", Arg: "FILE", Default: "", Group: groupUsers,
 		Meaning: "JSON file of definitions to import at each start; a malformed file stops the node, unsupported entries are skipped and logged",
 		set:     optional(func(v *Values) *string { return &v.LoadDefinitions }),
+	},
+	{
+		Flag: "load-definitions-if-changed", Arg: "BOOL", Default: "false", Group: groupUsers,
+		Meaning: "skip load-definitions if the file is the same as at the cluster's last import with this setting",
+		set:     boolean(func(v *Values) *bool { return &v.LoadDefinitionsIfChanged }),
+	},
+	{
+		Flag: "auth-mechanisms", Arg: "NAME,...", Default: "", Group: groupUsers,
+		Meaning: "mechanisms that AMQP clients may log in with: PLAIN, AMQPLAIN, ANONYMOUS, EXTERNAL; empty: all",
+		set:     someOf(func(v *Values) *[]string { return &v.AuthMechanisms }, "PLAIN", "AMQPLAIN", "ANONYMOUS", "EXTERNAL"),
 	},
 	{
 		Flag: "anonymous-login-user", Arg: "NAME", Default: "", Group: groupUsers,
@@ -265,9 +295,14 @@ var table = []*Setting{
 		set:     number(func(v *Values) *int { return &v.ConsumerMaxPerChannel }, 0, 1<<30),
 	},
 	{
+		Flag: "default-prefetch", Arg: "N", Default: "0", Group: groupAMQP,
+		Meaning: "prefetch of consumers on a channel without basic.qos; 0: no limit",
+		set:     number(func(v *Values) *int { return &v.DefaultPrefetch }, 0, 65535),
+	},
+	{
 		Flag: "heartbeat", Arg: "DURATION", Default: "60s", Group: groupAMQP, Reload: NewConnections,
-		Meaning: "heartbeat interval proposed to clients, 1s to 65535s; clients may change it, or disable it with 0",
-		set:     wholeSeconds(func(v *Values) *durationField { return &v.Heartbeat }, seconds(1), seconds(65535)),
+		Meaning: "heartbeat interval proposed to clients, up to 65535s; 0: none; clients may change it",
+		set:     wholeSeconds(func(v *Values) *durationField { return &v.Heartbeat }, 0, seconds(65535)),
 	},
 	{
 		Flag: "handshake-timeout", Arg: "DURATION", Default: "10s", Group: groupAMQP, Reload: NewConnections,
@@ -293,6 +328,11 @@ var table = []*Setting{
 		Flag: "mqtt-allow-anonymous", Arg: "BOOL", Default: "true", Group: groupMQTT,
 		Meaning: "log in MQTT clients without a user name as anonymous-login-user, or else as guest with its first password",
 		set:     boolean(func(v *Values) *bool { return &v.MQTT.AllowAnonymous }),
+	},
+	{
+		Flag: "mqtt-cert-login", Arg: "BOOL", Default: "true", Group: groupMQTT,
+		Meaning: "with verify_peer: log in MQTT clients without a user name by their certificate",
+		set:     boolean(func(v *Values) *bool { return &v.MQTT.CertLogin }),
 	},
 	{
 		Flag: "mqtt-exchange", Arg: "NAME", Default: "amq.topic", Group: groupMQTT,
