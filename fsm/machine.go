@@ -461,6 +461,9 @@ func (m *Machine) applyPublish(e *epoch, c *command.Publish, r *command.Result) 
 		r.Err = errNoVHost(string(c.VHost))
 	case (c.InSession || c.Identifier != 0) && e.session(c.Conn) == nil:
 		r.Err = errNoSession
+	case c.Consumer != "":
+		ch := m.channel(command.Owner{Epoch: e.number, Channel: c.Channel})
+		r.Rejected = ch == nil || !v.PublishTo(ch.Consumer(c.Consumer), c, (*callbacks)(m))
 	case c.Identifier != 0:
 		m.publishOnce(e, v.VHost, c, r)
 	default:

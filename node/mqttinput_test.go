@@ -11,6 +11,7 @@ import (
 	"warren/fsm/command"
 	"warren/fsm/topology"
 	"warren/protocol/mqtt"
+	"warren/protocol/wire"
 )
 
 // A device is an MQTT client that sends and receives parsed packets.
@@ -229,4 +230,59 @@ func TestSysIsReserved(t *testing.T) {
 	late.subscribe(fake, 0)
 	late.subscribe(state, 0)
 	late.wantTopics(state)
+}
+
+// TestRetainedUnderLimits stores retained messages while a subscriber's queue is full, and checks
+// that a slow new subscriber gets all of them, also across a reconnect.
+func TestRetainedUnderLimits(t *testing.T) {
+	const count = 150
+	n := newTarget(t)
+	publisher := n.device(mqtt.Connect{})
+	for i, definition := range []wire.Table{
+		{{Name: "max-length", Value: int64(1)}}, {{Name: "max-length", Value: int64(0)}, {Name: "overflow", Value: "reject-publish"}},
+		{{Name: "max-length-bytes", Value: int64(1)}}, {{Name: "message-ttl", Value: int64(0)}},
+	} {
+		n.do(&command.PolicyPut{VHost: "/", Name: "p", Pattern: "^mqtt-", ApplyTo: "queues", Definition: definition})
+		topic := func(k int) string { return fmt.Sprintf("%d/%03d", i, k) }
+		full := n.device(persistent(fmt.Sprint("full", i)))
+		full.subscribe(fmt.Sprint(i, "/#"), 1)
+		full.disconnect()
+		for k := range count {
+			publisher.send((&mqtt.Publish{QoS: 1, ID: uint16(k + 1), Retain: true, Topic: []byte(topic(k)), Payload: []byte("on")}).Append(nil, mqtt.V5))
+		}
+		for range count {
+			publisher.expect(mqtt.PUBACK)
+		}
+		slow := persistent(fmt.Sprint("slow", i))
+		slow.Properties = slow.Properties.AppendNumber(mqtt.ReceiveMaximum, 2)
+		d := n.device(slow)
+		d.subscribe(fmt.Sprint(i, "/#"), 1)
+		d.expect(mqtt.PUBLISH)
+		d.expect(mqtt.PUBLISH)
+		d.send([]byte{byte(mqtt.PINGREQ) << 4, 0})
+		d.expect(mqtt.PINGRESP) // and no third message
+		d.disconnect()
+		d = n.device(slow)
+		for k := range count {
+			if m := d.receive(); string(m.Topic) != topic(k) || m.QoS != 1 || !m.Retain {
+				t.Fatalf("%v: got %+v, want %s", definition, m, topic(k))
+			}
+		}
+	}
+}
+
+func TestRetainedInFullVHost(t *testing.T) {
+	n := newTarget(t)
+	d := n.device(mqtt.Connect{})
+	d.publish("state", "on", true)
+	d.publish("tail", strings.Repeat("x", 50_000), true)
+	n.do(&command.VHostLimits{VHost: "/", Limits: command.Limits{Set: []command.Limit{{Name: "max-message-bytes", Value: 40_000}}}})
+	if replaced, added := d.publish("state", "off", true), d.publish("new", "on", true); replaced >= 0x80 || added != mqtt.QuotaExceeded {
+		t.Errorf("code %#x for a replacement, %#x for a new topic", replaced, added)
+	}
+	d.subscribe("#", 1)
+	if m := d.receive(); string(m.Payload) != "off" || !m.Retain {
+		t.Errorf("got %+v", m)
+	}
+	d.wantTopics("tail")
 }

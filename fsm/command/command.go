@@ -170,6 +170,10 @@ type Publish struct {
 	// InSession refuses the message unless the connection has a session (see SessionOpen). So a late
 	// message of a replaced connection cannot follow those of the client's new one.
 	InSession bool
+	// Consumer is the tag of a consumer of the channel that gets the message at once, without routing
+	// and whatever its credit. The message is an unsettled delivery of the consumer's queue, so
+	// neither the queue's length limits nor its TTL drop it. It is rejected if the vhost is full.
+	Consumer string
 }
 
 // Disposition says how a delivery is settled.

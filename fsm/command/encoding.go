@@ -228,12 +228,15 @@ func (m *Publish) Append(dst []byte) []byte {
 	dst = appendString(dst, m.VHost)
 	dst = appendString(dst, m.Exchange)
 	dst = appendString(dst, m.Key)
-	dst = appendFlags(dst, m.Mandatory, m.Keyed, len(m.Retained) > 0, m.Identifier != 0, m.InSession)
+	dst = appendFlags(dst, m.Mandatory, m.Keyed, len(m.Retained) > 0, m.Identifier != 0, m.InSession, m.Consumer != "")
 	if len(m.Retained) > 0 {
 		dst = appendString(dst, m.Retained)
 	}
 	if m.Identifier != 0 {
 		dst = appendUint(dst, uint64(m.Identifier))
+	}
+	if m.Consumer != "" {
+		dst = appendString(dst, m.Consumer)
 	}
 	dst = appendString(dst, m.Properties)
 	return appendString(dst, m.Body)
@@ -243,14 +246,17 @@ func (m *Publish) decode(c *cursor) {
 	m.VHost, m.Exchange, m.Key = c.bytes(), c.bytes(), c.bytes()
 	flags := c.byte()
 	m.Mandatory, m.Keyed, m.InSession = flags&1 != 0, flags&2 != 0, flags&16 != 0
-	m.Retained, m.Identifier = nil, 0
+	m.Retained, m.Identifier, m.Consumer = nil, 0, ""
 	if flags&4 != 0 {
 		m.Retained = c.bytes()
 	}
 	if flags&8 != 0 {
 		m.Identifier = c.uint16()
 	}
-	if flags >= 32 {
+	if flags&32 != 0 {
+		m.Consumer = c.string()
+	}
+	if flags >= 64 {
 		c.fail()
 	}
 	m.Properties, m.Body = c.bytes(), c.bytes()

@@ -200,8 +200,12 @@ func (g *Generator) publish() *command.Publish {
 			body = nil
 		}
 	}
+	consumer := ""
+	if ch.Number != 0 && g.chance(40) {
+		consumer = g.tag()
+	}
 	return &command.Publish{
-		Channel: ch, Identifier: identifier, InSession: ch.Conn >= 4 && g.chance(20), Retained: []byte(retained),
+		Channel: ch, Consumer: consumer, Identifier: identifier, InSession: ch.Conn >= 4 && g.chance(20), Retained: []byte(retained),
 		VHost: []byte(g.vhost()), Exchange: []byte(g.exchange()), Key: []byte(g.key()),
 		Mandatory: g.chance(30), Keyed: g.chance(20), Properties: g.properties(),
 		Body: body,

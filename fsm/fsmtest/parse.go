@@ -235,6 +235,7 @@ var makers = map[string]func(l *line) command.Command{
 			VHost:   []byte(l.vhost()), Exchange: []byte(l.word()), Key: []byte(l.word()), Body: []byte(l.word()),
 			Mandatory: l.flag("mandatory"), Keyed: keyed, Properties: properties,
 			Retained: []byte(l.text("retained", "")), Identifier: uint16(l.option("id", 0)), InSession: l.flag("in-session"),
+			Consumer: l.text("consumer", ""),
 		}
 	},
 	"settle": func(l *line) command.Command {

@@ -188,6 +188,33 @@ func (q *Queue) deliver(c *Consumer, sink Sink) {
 		return
 	}
 	n, h := q.unackHead(epoch)
+	q.deliverUnacked(c, n, h, sink)
+}
+
+// AcceptsOwn reports whether DeliverOwn may be called.
+func (c *Consumer) AcceptsOwn() bool {
+	return c.Queue.stream == nil && !c.Spec.NoAck && c.Spec.Prefetch == 0 && (c.unacked == 0 || c.Queue.account.MayHoldMore())
+}
+
+// DeliverOwn adds a message to the queue and delivers it to this consumer at once: see
+// command.Publish.Consumer. It expires after ttl milliseconds, or never with None.
+func (c *Consumer) DeliverOwn(m *command.Message, ttl int64, sink Sink) {
+	q := c.Queue
+	n := q.nextSequence(&q.lanes[q.laneOf(m)])
+	chunk, slot := q.add(n, m)
+	q.Published++
+	if ttl >= 0 {
+		q.setDeadline(chunk, slot, q.store.now+ttl)
+	}
+	q.countUnacked(1)
+	q.unackedB += uint64(len(m.Body))
+	c.Delivered++
+	c.Limit = max(c.Limit, c.Delivered)
+	q.deliverUnacked(c, n, Handout{Message: m, Size: uint32(m.Size()), Expires: chunk.deadline(slot)}, sink)
+}
+
+// deliverUnacked delivers message n, which has just become unacknowledged.
+func (q *Queue) deliverUnacked(c *Consumer, n uint64, h Handout, sink Sink) {
 	c.setBytes(c.Bytes+deliveryOverhead+uint64(h.Size), c.ByteLimit)
 	q.Delivered++
 	q.handedOut(&h)

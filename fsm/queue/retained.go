@@ -86,6 +86,19 @@ func (r *Retained) Holds(topic string, sequence uint64) bool {
 	return ok && n == sequence && r.lives(n)
 }
 
+// SizeOf returns the size of a topic's message, as command.Message.Size does; false if it has none.
+func (r *Retained) SizeOf(topic string) (size int, ok bool) {
+	n, ok := r.topics.get(topic)
+	if !ok {
+		return 0, false
+	}
+	at, slot, ok := r.q.messages.lookup(n)
+	if !ok {
+		return 0, false
+	}
+	return wholeSize(r.q.messages.chunks[at], slot), true
+}
+
 // lives reports whether a message is there and has not expired.
 func (r *Retained) lives(sequence uint64) bool {
 	chunk, slot, there := r.q.messages.lookup(sequence)

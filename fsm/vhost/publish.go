@@ -24,7 +24,11 @@ func (v *VHost) Publish(epoch uint64, c *command.Publish, r *command.Result) {
 		return
 	}
 	m := v.published(c)
-	if short := v.admit(v.loadOf(&to, &m, hiddenCopies(c, &to))); short != quota.None {
+	hidden := hiddenCopies(c, &to)
+	if v.replacesRetained(c, &m) {
+		hidden--
+	}
+	if short := v.admit(v.loadOf(&to, &m, hidden)); short != quota.None {
 		r.Rejected, r.NoRoom = true, v.Account.Describe(short)
 	} else if !v.enqueue(c, &to, r, false) {
 		r.Unroutable = true
@@ -32,10 +36,25 @@ func (v *VHost) Publish(epoch uint64, c *command.Publish, r *command.Result) {
 			r.Message = returned(c)
 		}
 	}
-	if len(c.Retained) > 0 && (!r.Rejected || r.NoRoom != "" && len(c.Body) == 0) { // deleting always works
+	// A rejection by the queues of present subscribers must not cost later ones the message.
+	if len(c.Retained) > 0 && (r.NoRoom == "" || v.mayRetain(c, &m)) {
 		v.retain(c)
 	}
 	v.Tight = v.Tight || v.Account.Tight()
+}
+
+// PublishTo carries out a publish with command.Publish.Consumer, and reports whether k, which may be
+// nil, got the message.
+func (v *VHost) PublishTo(k *queue.Consumer, c *command.Publish, sink queue.Sink) bool {
+	m := command.Message{Key: c.Key, Properties: c.Properties, Body: c.Body}
+	v.Meter.Charge(meter.Message, 1)
+	v.Meter.Allocate(m.Size())
+	if k == nil || k.Queue.Spec.VHost != v.Name || !k.AcceptsOwn() || !v.Store.KeepAll && v.Account.Lacks(copies(&m, 1)) != quota.None {
+		return false
+	}
+	k.DeliverOwn(v.Store.NewMessage("", c.Key, c.Properties, c.Body), expiration(c.Properties), sink)
+	v.Tight = v.Tight || v.Account.Tight()
+	return true
 }
 
 // tooCostly counts and returns the refusal of an atomic command.

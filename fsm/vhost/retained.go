@@ -5,6 +5,7 @@ import (
 	"warren/fsm/internal/encoding"
 	"warren/fsm/meter"
 	"warren/fsm/queue"
+	"warren/fsm/quota"
 )
 
 // retained are the messages that MQTT clients have published for later subscribers.
@@ -37,6 +38,24 @@ func (k *retained) check(*VHost) error {
 		return nil
 	}
 	return k.messages.Check()
+}
+
+// smallRetained is the size up to which a retained message may grow in a full vhost, in bytes.
+const smallRetained = 1 << 10
+
+// replacesRetained reports whether a publish needs no room as a retained message, because it takes
+// the place of another one. Otherwise a full vhost would keep the outdated state of its devices.
+func (v *VHost) replacesRetained(c *command.Publish, m *command.Message) bool {
+	if len(c.Retained) == 0 || len(c.Body) == 0 || v.retained.messages == nil {
+		return false
+	}
+	old, ok := v.retained.messages.SizeOf(string(c.Retained))
+	return ok && m.Size() <= max(old, smallRetained) && v.Account.MayOverdraw(copies(m, 1), quota.Load{})
+}
+
+// mayRetain reports whether a vhost without room for all copies of a message can still retain it.
+func (v *VHost) mayRetain(c *command.Publish, m *command.Message) bool {
+	return len(c.Body) == 0 || v.replacesRetained(c, m) || v.Account.Lacks(copies(m, 1)) == quota.None
 }
 
 // retain keeps a published message for its topic. An empty one removes the message of the topic.

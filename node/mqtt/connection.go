@@ -98,6 +98,7 @@ type connection struct {
 	unacked
 	settles
 	resumption
+	postponement
 	retrievals []*retrieval // of retained messages
 	retryAt    time.Time    // see wakeLater
 	unsaved    bool         // see saveProgress
@@ -265,6 +266,7 @@ func (c *connection) handleAll() {
 		stalled := c.stalled()
 		c.handlePackets()
 		c.resend()
+		c.sendPostponed()
 		c.sendRetained()
 		c.flushSettles()
 		c.saveProgress()
@@ -276,12 +278,12 @@ func (c *connection) handleAll() {
 		if w != nil {
 			go c.write(w)
 		}
-		again = w != nil && (c.waiting || c.handled < len(c.notices) || c.resuming || len(c.retrievals) > 0) // there is room again
+		again = w != nil && (c.waiting || c.handled < len(c.notices) || c.resuming || len(c.retrievals)+len(c.postponed) > 0) // there is room again
 		again = again || stalled && !c.stalled() || c.out.drained()
 	}
 	c.s.EndTurn()
 	c.excuse()
-	c.s.SetBuffers(c.out.size() + len(c.properties) + len(c.client) + c.aliases.bytes + c.nameBytes)
+	c.s.SetBuffers(c.out.size() + len(c.properties) + len(c.client) + c.aliases.bytes + c.nameBytes + c.postponedBytes)
 	c.s.Proposer.Send()
 	c.awaitRoom()
 	if c.state == stateClosing && c.out.idle() {

@@ -49,7 +49,7 @@ func (c *connection) notice(n *session.Notice) {
 		c.answered(n.Token, n.Result)
 		yieldAt(c.handled)
 	case session.Delivered:
-		if c.state == stateRunning {
+		if c.state == stateRunning && !c.postpone(n) {
 			c.delivered(n)
 		}
 	case session.Cancelled:

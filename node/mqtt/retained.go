@@ -8,6 +8,7 @@ import (
 
 	"warren/fsm"
 	"warren/fsm/command"
+	"warren/node/session"
 	"warren/protocol/mqtt"
 	"warren/protocol/wire"
 )
@@ -40,7 +41,7 @@ func (c *connection) sendRetained() {
 			return
 		}
 		r := c.retrievals[0]
-		if r.pending > 0 || !c.flow.MayRead() {
+		if r.pending > 0 || r.to.QoS > 0 && (c.resuming || len(c.postponed) > 0) || !c.flow.MayRead() {
 			return
 		}
 		if r.to.QoS > 0 && !c.s.MayCopy() {
@@ -91,34 +92,76 @@ func (c *connection) wakeLater() {
 	}
 }
 
-// deliverRetained sends a message with QoS 0. One with a higher QoS goes through the queue of the
-// session, which remembers it until the client has acknowledged it.
+// deliverRetained sends a message with QoS 0 itself. One with a higher QoS goes through the machine,
+// which remembers it until the client has acknowledged it. If the vhost has no room for that copy,
+// the client gets it with QoS 0 too.
 func (c *connection) deliverRetained(r *retrieval, m *fsm.RetainedMessage) {
-	v := c.parse(m.Message, m.Expires)
-	v.topic = append(c.scratch.topic[:0], m.Topic...)
-	c.scratch.topic = v.topic
-	if min(v.qos, r.to.QoS) > 0 {
-		r.pending++
-		size := m.Message.Size()
-		c.flow.Spend(size)
-		c.s.AddCopies(size)
-		c.call(c.queueRetained(m), func(*command.Result) {
-			r.pending--
-			c.s.AddCopies(-size)
-		})
+	if r.to.QoS == 0 || wire.DeliveryMode(m.Message.Properties) != 2 {
+		c.writeRetained(r.to, m)
 		return
 	}
-	p := mqtt.Publish{Retain: true, Topic: v.topic}
+	r.pending++
+	size := m.Message.Size()
+	c.flow.Spend(size)
+	c.s.AddCopies(size)
+	c.copies++
+	c.call(c.queueRetained(m), func(result *command.Result) {
+		r.pending--
+		c.s.AddCopies(-size)
+		c.copies--
+		if result.Rejected && c.state == stateRunning && c.subscription(r.to.name) != nil && c.cfg.State.Retains(c.vhost, m.Topic, m.Sequence) {
+			c.writeRetained(r.to, m)
+		}
+	})
+}
+
+// writeRetained sends a retained message with QoS 0.
+func (c *connection) writeRetained(to *subscription, m *fsm.RetainedMessage) {
+	p := mqtt.Publish{Retain: true, Topic: []byte(m.Topic)}
 	if c.version >= mqtt.V5 {
-		p.Properties = v.properties
-		if r.to.identifier != 0 {
-			p.Properties = p.Properties.AppendNumber(mqtt.SubscriptionIdentifier, r.to.identifier)
+		p.Properties = c.parse(m.Message, m.Expires).properties
+		if to.identifier != 0 {
+			p.Properties = p.Properties.AppendNumber(mqtt.SubscriptionIdentifier, to.identifier)
 		}
 	}
 	c.writeMessage(&p, m.Message.Body)
 }
 
-// queueRetained returns the command that puts a retained message into the queue of the session.
+// A postponement has deliveries that exceed the client's Receive Maximum. Only copies of retained
+// messages cause that, because the machine delivers them without credit. So it holds about a slice.
+type postponement struct {
+	postponed      []session.Notice
+	postponedBytes int
+	copies         int // proposed, and without a result
+}
+
+// postpone keeps a delivery if the client may not get it yet, and reports whether it did.
+func (c *connection) postpone(n *session.Notice) bool {
+	if n.Ordinal == 0 || len(c.postponed) == 0 && c.unacked.count < int(c.prefetch) {
+		return false
+	}
+	c.channel.Received(n.Ordinal) // if the client leaves, it stays unsettled, and no limit drops it
+	c.postponed = append(c.postponed, *n)
+	c.postponedBytes += n.Message.Size()
+	return true
+}
+
+// sendPostponed sends the postponed deliveries for which the client has room.
+func (c *connection) sendPostponed() {
+	last := c.channel.LastReceived()
+	for len(c.postponed) > 0 && c.state == stateRunning && c.unacked.count < int(c.prefetch) && !c.out.full() {
+		n := c.postponed[0]
+		c.postponed[0] = session.Notice{}
+		if c.postponed = c.postponed[1:]; len(c.postponed) == 0 {
+			c.postponed = nil
+		}
+		c.postponedBytes -= n.Message.Size()
+		c.delivered(&n)
+		c.channel.Received(last)
+	}
+}
+
+// queueRetained returns the command that delivers a retained message through the session.
 func (c *connection) queueRetained(m *fsm.RetainedMessage) *command.Publish {
 	p, err := wire.ParseProperties(m.Message.Properties)
 	if err != nil {
@@ -137,7 +180,7 @@ func (c *connection) queueRetained(m *fsm.RetainedMessage) *command.Publish {
 		p.Present |= wire.FlagExpiration
 	}
 	return &command.Publish{
-		Channel: c.channel.ID(), InSession: true, VHost: c.vhostBytes, Key: []byte(c.queueName(tagQoS1)),
+		Channel: c.channel.ID(), InSession: true, VHost: c.vhostBytes, Key: []byte(c.queueName(tagQoS1)), Consumer: tagQoS1,
 		Properties: wire.AppendProperties(nil, &p), Body: m.Message.Body,
 	}
 }
