@@ -23,6 +23,9 @@ type listing struct {
 	clients     sorted.Set[*session] // the same, by age
 	connected   int                  // sessions whose clients are connected
 
+	// Statistics since this replica has had the vhost; they are not state.
+	maxConnected, expired int
+
 	sessionsPeak shrink.Peak
 }
 

@@ -253,7 +253,9 @@ func (m *Machine) handOver(s *session, e *epoch, to *connection) {
 }
 
 func (m *Machine) setEpoch(s *session, epoch uint64) {
-	m.vhosts[s.vhost].connected += int(min(epoch, 1)) - int(min(s.epoch, 1))
+	v := m.vhosts[s.vhost]
+	v.connected += int(min(epoch, 1)) - int(min(s.epoch, 1))
+	v.maxConnected = max(v.maxConnected, v.connected)
 	s.epoch = epoch
 }
 
@@ -329,6 +331,9 @@ func (m *Machine) sessionDue(s *session) {
 	m.shared.Meter.Charge(cost, 1)
 	switch will, ended := s.lapsed(cutoff); {
 	case ended:
+		if s.expiry > 0 {
+			m.vhosts[s.vhost].expired++
+		}
 		m.endSession(s)
 	case will:
 		m.publishWill(s)

@@ -35,6 +35,29 @@ func (c *MQTTCounts) Add(o MQTTCounts) {
 	c.RetainedBytes += o.RetainedBytes
 }
 
+// MQTTStatistics is what the topics below $SYS show of a vhost's state.
+type MQTTStatistics struct {
+	MQTTCounts
+	Stored      int // messages in all queues and streams, and retained ones
+	StoredBytes uint64
+
+	// These count since this replica has had the vhost.
+	MaxConnected int
+	Expired      int    // sessions of absent clients
+	Dropped      uint64 // messages
+}
+
+// MQTTStatistics visits each queue of a vhost.
+func (m *Machine) MQTTStatistics(vhost string) (s MQTTStatistics) {
+	if v := m.vhosts[vhost]; v != nil {
+		s.MQTTCounts = m.MQTTCounts(vhost)
+		messages, bytes := v.Stored()
+		s.Stored, s.StoredBytes = messages+s.Retained, bytes+s.RetainedBytes
+		s.MaxConnected, s.Expired, s.Dropped = max(v.maxConnected, v.connected), v.expired, v.Account.Rejected
+	}
+	return s
+}
+
 // RetainedFrom iterates over the topics of a vhost's retained messages in order.
 func (m *Machine) RetainedFrom(vhost, topic string) func(yield func(RetainedEntry) bool) {
 	return m.in(vhost).RetainedFrom(topic)

@@ -201,3 +201,39 @@ func TestMQTTQueues(t *testing.T) {
 	t.Cleanup(func() { n.ctl(t, "clear_policy", id) })
 	exchange(c, publish, closed)
 }
+
+// TestMQTTCrossingClients sends what the other protocol cannot carry to clients that are strict about
+// it: libmosquitto refuses control characters, and pika decodes a routing key only if it is UTF-8.
+func TestMQTTCrossingClients(t *testing.T) {
+	skipWithPeer(t)
+	n, id := sharedCluster(t, 1).node(0), unique(t)
+	subscribe := func(args ...string) string {
+		return mosquitto(t, "mosquitto_sub", n.MQTT, append([]string{"-i", id, "-c", "-x", "600", "-t", id + "/in/#"}, args...)...)
+	}
+	subscribe("-E")
+	confirmed(t, openConfirming(t, n), "amq.topic", id+".in.*.\xff\t", amqp.Publishing{
+		DeliveryMode: amqp.Persistent, ContentType: "a\x01", Headers: amqp.Table{"trace": "one\ntwo"},
+	})
+	if got, want := subscribe("-C", "1", "-F", "%t %C %P"), id+"/in/%2A/%FF%09 a%01 trace:one%0Atwo"; got != want {
+		t.Errorf("mosquitto_sub got %q, want %q", got, want)
+	}
+
+	ch := open(t, n)
+	declareDurable(t, ch, id)
+	must(t, ch.QueueBind(id, id+".out.#", "amq.topic", false, nil))
+	long := strings.Repeat("€", 100)
+	for _, pad := range []string{"", "a", "aa"} { // one of them has its 255th byte inside a character
+		mosquitto(t, "mosquitto_pub", n.MQTT, "-t", id+"/out/"+pad+long, "-m", "m", "-D", "publish", "content-type", long,
+			"-D", "publish", "correlation-data", long, "-D", "publish", "response-topic", long, "-D", "publish", "user-property", long, "v",
+			"-D", "publish", "user-property", "large", strings.Repeat("x", 9000))
+	}
+	const script = `import sys, pika
+channel = pika.BlockingConnection(pika.URLParameters("amqp://" + sys.argv[1] + "/?frame_max=4096")).channel()
+for _ in range(3):
+    method, properties, _ = channel.basic_get(sys.argv[2], auto_ack=True)
+    assert properties.headers["x-mqtt-topic"].replace("/", ".").startswith(method.routing_key)
+    assert properties.headers["x-mqtt-content-type"] == properties.headers["x-correlation-id"] == properties.headers["x-reply-to-topic"]
+    assert "large" not in properties.headers and properties.headers["x-headers-omitted"] == 2
+`
+	harness.RunProgram(t, "", nil, pythonWithPika(t), "-B", "-c", script, n.AMQP, id)
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 
 	"warren/fsm"
 	"warren/fsm/command"
@@ -18,6 +19,9 @@ import (
 
 // MQTT are the settings of MQTT that operators may change.
 type MQTT = mqtt.Settings
+
+// mqttStatistics is the name of the type in files that import package protocol/mqtt.
+type mqttStatistics = mqtt.Statistics
 
 // webMQTTPaths are where the HTTP port accepts MQTT over WebSockets: RabbitMQ's path, and the
 // default of most clients.
@@ -103,9 +107,19 @@ func (n *Node) mqttClients(name string) clientProtocol {
 		default: // works while the user exists, for clients on this machine
 			v.AnonymousUser, v.AnonymousPass = DefaultUser, DefaultPass
 		}
-		v.State, v.Tallies = mqttState{n}, n.mqttTallies
+		v.State, v.Tallies, v.Statistics = mqttState{n}, n.mqttTallies, n.mqttStatistics
 		mqtt.Serve(ctx, s, v)
 	}}
+}
+
+func (n *Node) newMQTTStatistics() *mqtt.Statistics {
+	return &mqtt.Statistics{
+		Version: n.cfg.Version, Started: n.started, Memory: func() int64 { return n.monitor.State().MemoryUsed },
+		Read: func(vhost string) (s fsm.MQTTStatistics) {
+			n.replica.View(func(m *fsm.Machine) { s = m.MQTTStatistics(vhost) })
+			return s
+		},
+	}
 }
 
 // mqttState is the node's replica as MQTT sessions read it.
@@ -115,6 +129,14 @@ func (s mqttState) Unsettled(of command.Channel, after uint64, most int) (all []
 	owner := command.Owner{Epoch: s.n.proposer.Epoch(), Channel: of}
 	s.n.replica.View(func(m *fsm.Machine) { all, err = m.Unsettled(owner, after, most) })
 	return all, err
+}
+
+func (s mqttState) MayMonitor(user string) (yes bool) {
+	s.n.replica.View(func(m *fsm.Machine) {
+		u, _ := m.Access().User(user)
+		yes = slices.Contains(u.Tags, "monitoring") || slices.Contains(u.Tags, "administrator")
+	})
+	return yes
 }
 
 func (s mqttState) Limits() (v limit.Values) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
@@ -285,4 +286,57 @@ func TestRetainedInFullVHost(t *testing.T) {
 		t.Errorf("got %+v", m)
 	}
 	d.wantTopics("tail")
+}
+
+// TestSysStatistics checks that a client gets the numbers of its own vhost, first as retained
+// messages and then as they change.
+func TestSysStatistics(t *testing.T) {
+	const broker = "$SYS/broker/"
+	n := newTarget(t, func(cfg *Config) { cfg.MQTT.SysInterval, cfg.Version = 10*time.Millisecond, "1.2.3" })
+	n.do(&command.VHostPut{Name: "other"})
+	n.do(&command.PermissionSet{User: "ann", VHost: "other", Configure: ".*", Write: ".*", Read: ".*"})
+	n.device(mqtt.Connect{HasUser: true, HasPassword: true, User: []byte("other:ann"), Password: []byte("pw")}).publish("a", "m", true)
+	away, publisher := n.device(persistent("away")), n.device(mqtt.Connect{})
+	away.subscribe("a", 1)
+	away.disconnect()
+	publisher.publish("a", "12345", true)
+
+	d, got := n.device(mqtt.Connect{}), make(map[string]string)
+	d.subscribe("$SYS/#", 1)
+	await := func(want map[string]string) {
+		t.Helper()
+		for topic, value := range want {
+			for got[topic] != value {
+				m := d.receive()
+				name := strings.TrimPrefix(string(m.Topic), broker)
+				if _, known := got[name]; known == m.Retain || name == "version" && known {
+					t.Fatalf("%s comes with retain %t after %q", name, m.Retain, got[name])
+				}
+				got[name] = string(m.Payload)
+			}
+		}
+	}
+	await(map[string]string{
+		"version": "warren version 1.2.3", "clients/connected": "2", "clients/disconnected": "1", "clients/total": "3",
+		"clients/maximum": "2", "subscriptions/count": "2", "retained messages/count": "1", "store/messages/count": "2",
+		"store/messages/bytes": "10", "publish/messages/received": "1", "publish/bytes/received": "5", "messages/received": "7",
+	})
+	publisher.publish("b", "m", true)
+	await(map[string]string{"retained messages/count": "2", "publish/messages/received": "2"})
+	for _, topic := range []string{"bytes/received", "bytes/sent", "messages/sent", "publish/bytes/sent", "load/bytes/received/1min"} {
+		for got[topic] == "" || strings.Trim(got[topic], "0.") == "" {
+			m := d.receive()
+			got[strings.TrimPrefix(string(m.Topic), broker)] = string(m.Payload)
+		}
+	}
+	if got["heap/current"] != "" {
+		t.Error("a user without a tag sees the memory of the node")
+	}
+	admin := n.device(mqtt.Connect{HasUser: true})
+	admin.subscribe(broker+"heap/current", 0)
+	admin.wantTopics(broker + "heap/current")
+	n.do(&command.TopicPermissionSet{User: "ann", VHost: "/", Exchange: "amq.topic", Write: ".*", Read: "^[^$]"})
+	if code := n.device(mqtt.Connect{}).subscribe("$SYS/#", 0); code != mqtt.NotAuthorized {
+		t.Errorf("without a topic permission: code %#x", code)
+	}
 }

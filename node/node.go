@@ -74,21 +74,22 @@ type Node struct {
 
 	targetSize atomic.Int64 // how many nodes the cluster should have; 0: unknown
 
-	mqttTallies map[mqtt.Version]*session.Tally // messages of MQTT clients
-	attempts    guard.AttemptLog
-	latencies   *observe.Latencies
-	alarms      *alarm.Exchange
-	monitor     *alarm.Monitor
-	duties      *leader.Duties
-	shovels     *leader.Shovels
-	emitter     *observe.Emitter
-	journal     *events.Journal
-	reads       *reads
-	behind      *behind
-	detector    *divergence.Detector
-	diverged    atomic.Pointer[quarantine] // nil unless the node has diverged
-	progress    *progress
-	diskMonitor vfs.Monitor
+	mqttTallies    map[mqtt.Version]*session.Tally // messages of MQTT clients
+	mqttStatistics *mqttStatistics
+	attempts       guard.AttemptLog
+	latencies      *observe.Latencies
+	alarms         *alarm.Exchange
+	monitor        *alarm.Monitor
+	duties         *leader.Duties
+	shovels        *leader.Shovels
+	emitter        *observe.Emitter
+	journal        *events.Journal
+	reads          *reads
+	behind         *behind
+	detector       *divergence.Detector
+	diverged       atomic.Pointer[quarantine] // nil unless the node has diverged
+	progress       *progress
+	diskMonitor    vfs.Monitor
 
 	announcements chan events.Event // for the journals of the other nodes
 
@@ -195,6 +196,7 @@ func newNode(cfg Config, id string, node uuid.UUID) *Node {
 		stop:        cancel,
 		stopped:     ctx.Done(),
 	}
+	n.mqttStatistics = n.newMQTTStatistics()
 	n.pulse = cluster.NewPulse(n.timing())
 	n.tuned.Store(cfg.tuning())
 	n.limits.Set(cfg.ConnectionMax, cfg.ChannelMaxPerNode)

@@ -92,6 +92,7 @@ func oneOf(names []string) func(string) bool {
 // users check their access. With limited, it registers connections to which a limit applies. A
 // client that has not entered a vhost is checked when it does.
 func (n *Node) review(m *fsm.Machine, narrowed, vhostGone func(string) bool, limited bool) {
+	n.mqttStatistics.Forget(vhostGone)
 	for _, s := range n.sessions.List() {
 		vhost, user := s.Place()
 		if vhost == "" {

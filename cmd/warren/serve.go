@@ -404,7 +404,7 @@ func nodeConfig(v settings.Values, log *slog.Logger) (node.Config, error) {
 // mqttSettings replaces 0 with -1 where the node uses a default for 0.
 func mqttSettings(v settings.MQTT) node.MQTT {
 	s := node.MQTT{VHost: v.VHost, Exchange: v.Exchange, Prefetch: v.Prefetch, MaxExpiry: v.MaxExpiry, TopicAliasMax: v.TopicAliasMax}
-	s.KeepAlive = v.KeepAlive
+	s.KeepAlive, s.SysInterval = v.KeepAlive, v.SysInterval
 	if s.MaxExpiry == 0 {
 		s.MaxExpiry = -1
 	}

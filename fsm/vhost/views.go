@@ -255,6 +255,16 @@ func (v *VHost) Totals() Totals {
 	return t
 }
 
+// Stored returns the number of ready and unacknowledged messages, and the size of their bodies. It
+// is much cheaper than Totals.
+func (v *VHost) Stored() (messages int, bytes uint64) {
+	for q := range v.queuesFrom("") {
+		messages += q.Ready() + q.Unacked()
+		bytes += q.ReadyBytes() + q.UnackedBytes()
+	}
+	return messages, bytes
+}
+
 // Add adds the sums of another vhost.
 func (t *Totals) Add(o Totals) {
 	t.Exchanges += o.Exchanges

@@ -77,6 +77,10 @@ func (c *connection) connect(ctx context.Context) error {
 	if refusal != nil {
 		return mqtt.Errorf(codeOf(refusal), "%s", refusal.Text)
 	}
+	if c.cfg.Statistics != nil && c.cfg.SysInterval > 0 {
+		c.statistics = c.cfg.Statistics.of(c.vhost)
+		c.flows[connects], c.flows[packetsReceived] = 1, 1
+	}
 	c.vhostBytes, c.exchangeBytes = []byte(c.vhost), []byte(c.cfg.Exchange)
 	c.log = c.log.With("user", c.user, "vhost", c.vhost, "client", c.client)
 	return c.open(&m, assigned)

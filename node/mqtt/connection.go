@@ -99,6 +99,7 @@ type connection struct {
 	settles
 	resumption
 	postponement
+	reporter
 	retrievals []*retrieval // of retained messages
 	retryAt    time.Time    // see wakeLater
 	unsaved    bool         // see saveProgress
@@ -268,6 +269,7 @@ func (c *connection) handleAll() {
 		c.resend()
 		c.sendPostponed()
 		c.sendRetained()
+		c.sendStatistics()
 		c.flushSettles()
 		c.saveProgress()
 		c.breakDeadlock()
@@ -282,6 +284,7 @@ func (c *connection) handleAll() {
 		again = again || stalled && !c.stalled() || c.out.drained()
 	}
 	c.s.EndTurn()
+	c.countTraffic()
 	c.excuse()
 	c.s.SetBuffers(c.out.size() + len(c.properties) + len(c.client) + c.aliases.bytes + c.nameBytes + c.postponedBytes)
 	c.s.Proposer.Send()

@@ -125,6 +125,8 @@ func (c *connection) writeMessage(m *mqtt.Publish, body []byte) bool {
 	w := c.out.writer()
 	w.Set(m.AppendStart(w.Buf(), c.version, len(body)))
 	w.Body(body, len(body))
+	c.flows[publishesSent]++
+	c.flows[payloadSent] += uint64(len(body))
 	return true
 }
 

@@ -38,12 +38,14 @@ type Settings struct {
 	TopicAliasMax    int           // topic aliases of a client; below 0: none
 	Prefetch         int           // messages that a client may have unacknowledged
 	KeepAlive        time.Duration // longest keep-alive of a 5.0 client, in whole seconds; 0: no limit
+	SysInterval      time.Duration // between updates of the topics below $SYS; 0: the node has none
 
 	// AnonymousUser and AnonymousPass log in a client without a user name. Without a user it is
 	// refused.
 	AnonymousUser, AnonymousPass string
 
-	State State
+	State      State
+	Statistics *Statistics // may be nil
 
 	// Tallies add up the counts of clients, by their version. They may be missing.
 	Tallies map[mqtt.Version]*session.Tally
@@ -54,6 +56,8 @@ type State interface {
 	// Unsettled returns deliveries that the client of a connection has not acknowledged, with
 	// ordinals above after.
 	Unsettled(of command.Channel, after uint64, most int) ([]command.Effect, error)
+	// MayMonitor reports whether a user may see what concerns the whole node.
+	MayMonitor(user string) bool
 	// Limits returns the limits in force.
 	Limits() limit.Values
 	// Connected reports whether a connection has the session of a client.

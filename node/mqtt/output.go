@@ -22,9 +22,10 @@ const (
 type output struct {
 	socket  *session.Socket
 	w       *buffer.Writer
-	writing bool // a goroutine writes
-	sending int  // size of that goroutine's writer
-	answers int  // bytes that packets of the client have caused, not notices
+	writing bool   // a goroutine writes
+	sending int    // size of that goroutine's writer
+	answers int    // bytes that packets of the client have caused, not notices
+	packets uint64 // added since countTraffic
 	err     error
 
 	draining bool // it counts as full until everything is written
@@ -32,8 +33,9 @@ type output struct {
 
 var writers = sync.Pool{New: func() any { return new(buffer.Writer) }}
 
-// writer returns the writer that gathers packets.
+// writer returns the writer to which the caller adds one packet.
 func (o *output) writer() *buffer.Writer {
+	o.packets++
 	if o.w == nil {
 		o.w = writers.Get().(*buffer.Writer)
 		o.w.Reset(o.socket.Out)

@@ -87,6 +87,7 @@ func yieldAt(count int) {
 }
 
 func (c *connection) handle(p mqtt.Packet) {
+	c.flows[packetsReceived]++
 	before := c.out.buffered()
 	if err := c.packet(p); err != nil {
 		c.fail(err)

@@ -49,6 +49,8 @@ func (c *connection) publish(p mqtt.Packet) error {
 		return c.refusePublish(&m, mqtt.NotAuthorized, mqtt.Errorf(mqtt.NotAuthorized, "%s", err.Text))
 	}
 	c.channel.CountPublish(len(m.Payload))
+	c.flows[publishesReceived]++
+	c.flows[payloadReceived] += uint64(len(m.Payload))
 	c.channel.TapPublish(cmd.Exchange, cmd.Key, cmd.Properties, cmd.Body)
 	if m.QoS == 2 {
 		cmd.Identifier = m.ID

@@ -45,7 +45,7 @@ func (c *connection) resumeSession(s *command.ConnState) *command.Error {
 		c.limitUnsettled()
 		c.restoreProgress(s.Progress)
 		c.dropForbidden()
-		c.resuming = true
+		c.resuming, c.reported = true, new(sample) // every statistic may have changed
 	}
 	return nil
 }

@@ -73,6 +73,7 @@ func (c *connection) sendRetained() {
 			c.deliverRetained(r, &all[i])
 		}
 		if r.after = next; !more {
+			c.sendRetainedStatistics(r.to)
 			c.retrievals = c.retrievals[1:]
 		}
 	}

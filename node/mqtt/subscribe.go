@@ -36,6 +36,7 @@ type subscriptions struct {
 	subscribed []*subscription // by name
 	wildcards  []*subscription // with wildcards, and not shared
 	noLocal    int             // subscriptions that exclude the client's own messages
+	sys        int             // subscriptions that can match statistics
 	levels     int             // of all filters
 	nameBytes  int             // of all subscriptions
 	consumers  []*consumer
@@ -313,6 +314,9 @@ func (l *subscriptions) replace(old, s *subscription) {
 		if old.NoLocal {
 			l.noLocal--
 		}
+		if old.isSys() {
+			l.sys--
+		}
 	}
 	if s != nil {
 		at, _ := l.find(s.name)
@@ -325,6 +329,9 @@ func (l *subscriptions) replace(old, s *subscription) {
 		l.nameBytes += len(s.name)
 		if s.NoLocal {
 			l.noLocal++
+		}
+		if s.isSys() {
+			l.sys++
 		}
 	}
 }

@@ -118,6 +118,7 @@ type MQTT struct {
 	MaxExpiry     time.Duration // 0: no limit
 	TopicAliasMax int           // aliases; 0: none
 	KeepAlive     time.Duration // 0: no limit
+	SysInterval   time.Duration // 0: no statistics
 
 	AllowAnonymous bool
 	CertLogin      bool

@@ -355,6 +355,11 @@ var table = []*Setting{
 		set:     wholeSeconds(func(v *Values) *durationField { return &v.MQTT.KeepAlive }, 0, hours(18)),
 	},
 	{
+		Flag: "mqtt-sys-interval", Arg: "DURATION", Default: "10s", Group: groupMQTT,
+		Meaning: "interval between updates of the statistics below $SYS/broker, in whole seconds; 0: no statistics",
+		set:     wholeSeconds(func(v *Values) *durationField { return &v.MQTT.SysInterval }, 0, hours(24)),
+	},
+	{
 		Flag: "mqtt-topic-alias-max", Arg: "N", Default: "16", Group: groupMQTT,
 		Meaning: "most topic aliases of an MQTT client; 0: none",
 		set:     number(func(v *Values) *int { return &v.MQTT.TopicAliasMax }, 0, 65535),
