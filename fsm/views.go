@@ -125,6 +125,11 @@ func (m *Machine) CountFrom(vhost, name string, from uint64) int {
 	return m.in(vhost).CountFrom(name, from)
 }
 
+// BrowseBackward is Browse for the messages of a stream below an offset, the newest first.
+func (m *Machine) BrowseBackward(vhost, name string, before uint64, states MessageState, most int) *BrowseWindow {
+	return m.in(vhost).BrowseBackward(name, before, states, most)
+}
+
 // Stream describes a stream; false if there is none of that name.
 func (m *Machine) Stream(vhost, name string) (StreamInfo, bool) { return m.in(vhost).Stream(name) }
 

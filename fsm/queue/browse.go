@@ -2,6 +2,8 @@ package queue
 
 import (
 	"fmt"
+	"math"
+	"slices"
 
 	"warren/fsm/command"
 )
@@ -55,6 +57,7 @@ type Window struct {
 	next        uint64
 	stream      *StreamPart // in place of list; next is then the end of the stream
 	most        int
+	before      uint64 // not 0: the stream is read backward from here, and next is its first offset
 }
 
 // Browse returns a window on at most so many messages in the given states, from sequence from on.
@@ -96,6 +99,20 @@ func (q *Queue) Browse(from uint64, states State, most int) *Window {
 			w.list = append(w.list, Browsed{n, state, c.redelivered.has(slot), c.triesOf(slot), w.wallTime(c.deadline(slot)), 0, m})
 		}
 	}
+	return w
+}
+
+// BrowseBackward returns a window on at most so many messages of a stream below an offset, the newest
+// first. Its Read returns the offset below which to continue. For other queues the window is empty.
+func (q *Queue) BrowseBackward(before uint64, states State, most int) *Window {
+	w := &Window{QueueID: q.ID, name: q.Spec.Name, clockOffset: q.store.ClockOffset}
+	s := q.stream
+	if s == nil || states&IsReady == 0 || min(before, s.next()) <= s.first() {
+		return w
+	}
+	w.before, w.next = min(before, s.next()), s.first()
+	w.stream = q.ReadStream(StreamQuery{From: w.before - 1, Bytes: math.MaxInt}) // one run at most
+	w.stream.From = w.before - min(uint64(most), w.before-w.stream.run.first)
 	return w
 }
 
@@ -142,7 +159,10 @@ func (w *Window) readStream() (all []Browsed, next uint64, err error) {
 	if err != nil {
 		return nil, 0, &Unreadable{Queue: w.name, Err: err}
 	}
-	if len(read) > w.most {
+	if w.before != 0 {
+		read, next = read[:w.before-w.stream.From], w.stream.From
+		slices.Reverse(read)
+	} else if len(read) > w.most {
 		read, next = read[:w.most], read[w.most].Offset
 	}
 	all = make([]Browsed, len(read))

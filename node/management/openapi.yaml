@@ -766,7 +766,7 @@ paths:
       tags: [Queues]
       operationId: getQueuesVhostQueueMessages
       summary: Shows or searches messages of a queue or stream without taking them
-      parameters: [{$ref: '#/components/parameters/state'}, {$ref: '#/components/parameters/query_exchange'}, {$ref: '#/components/parameters/routing_key'}, {$ref: '#/components/parameters/headers'}, {$ref: '#/components/parameters/message_id'}, {$ref: '#/components/parameters/correlation_id'}, {$ref: '#/components/parameters/text'}, {$ref: '#/components/parameters/min_age'}, {$ref: '#/components/parameters/max_age'}, {$ref: '#/components/parameters/count'}, {$ref: '#/components/parameters/truncate'}, {$ref: '#/components/parameters/encoding'}, {$ref: '#/components/parameters/from'}]
+      parameters: [{$ref: '#/components/parameters/state'}, {$ref: '#/components/parameters/query_exchange'}, {$ref: '#/components/parameters/routing_key'}, {$ref: '#/components/parameters/headers'}, {$ref: '#/components/parameters/message_id'}, {$ref: '#/components/parameters/correlation_id'}, {$ref: '#/components/parameters/text'}, {$ref: '#/components/parameters/min_age'}, {$ref: '#/components/parameters/max_age'}, {$ref: '#/components/parameters/count'}, {$ref: '#/components/parameters/truncate'}, {$ref: '#/components/parameters/encoding'}, {$ref: '#/components/parameters/from'}, {$ref: '#/components/parameters/direction'}, {$ref: '#/components/parameters/start_time'}]
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Browsed'}}}}
         "400": {$ref: '#/components/responses/BadRequest'}
@@ -2236,11 +2236,13 @@ components:
     text: {in: query, name: text, description: 'only messages whose payload contains this text; case-sensitive', schema: {type: string}}
     count: {in: query, name: count, description: 'messages to show, 1 to 500; 50', schema: {type: integer}}
     queue_kind: {name: kind, in: query, description: 'only streams, or only the other queues', schema: {enum: [queue, stream]}}
+    direction: {in: query, name: direction, description: 'backward: newer messages of a stream first, by default from its end', schema: {enum: [forward, backward]}}
+    start_time: {in: query, name: time, description: 'start at the messages that a stream received at this time (RFC 3339); from overrides it', schema: {type: string}}
     min_age: {in: query, name: min_age, description: 'only messages whose timestamp, set by the publisher, is at least so many seconds old', schema: {type: number}}
     max_age: {in: query, name: max_age, description: 'only messages whose timestamp, set by the publisher, is at most so many seconds old', schema: {type: number}}
     truncate: {in: query, name: truncate, description: 'bytes of a payload to show; 1024', schema: {type: integer}}
     encoding: {in: query, name: encoding, description: 'auto or base64', schema: {type: string}}
-    from: {in: query, name: from, description: 'where to go on: next of another answer', schema: {type: string}}
+    from: {in: query, name: from, description: 'where to go on: next of another answer, or an offset of a stream', schema: {type: string}}
     download: {in: query, name: download, description: 'a name of a file for Content-Disposition', schema: {type: string}}
   responses:
     BadRequest: {description: The request makes no sense or was refused by the broker, content: {application/json: {schema: {$ref: '#/components/schemas/Error'}}}}
@@ -3031,6 +3033,8 @@ components:
         delivery_count: {type: integer}
         acquired_count: {type: integer}
         expires_at: {type: [string, 'null']}
+        offset: {type: integer, description: in a stream}
+        appended_at: {type: string, description: when a stream received it}
       additionalProperties: false
     Browsed:
       description: 'The work of one request is bounded, so messages may be empty although more match. next: where to continue, null at the end'

@@ -1,6 +1,9 @@
 package management
 
 import (
+	"encoding/json"
+	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -93,4 +96,71 @@ func TestStreamLag(t *testing.T) {
 			t.Fatalf("position %d lags %f s, want %f to %f", position, got, least, most)
 		}
 	}
+}
+
+func TestBrowseStream(t *testing.T) {
+	a := newAPI(t)
+	const path = "/api/queues/%2F/s/messages?"
+	newStream(a, 0)
+	a.do("GET", path+"direction=backward", "", 200, `{"messages":[],"next":null}`)
+	a.do("GET", path+"time=2000-01-01T00:00:00Z", "", 200, `{"messages":[],"next":null}`)
+	a.do("DELETE", "/api/queues/%2F/s", "", 204, "")
+	newStream(a, 200)
+	a.do("GET", path+"direction=backward&count=1", "", 200,
+		`{"messages":[{"offset":199,"appended_at":"1970-01-01T00:03:29.000Z"}],"next":"198","scanned":1,"remaining":199}`)
+
+	// expect reads all pages, and wants the offsets from first to last in steps.
+	expect := func(query string, first, last, step int) {
+		t.Helper()
+		var got, want []int
+		for at := first; at != last+step; at += step {
+			want = append(want, at)
+		}
+		v, _ := url.ParseQuery(query + "&count=7")
+		for {
+			var page struct {
+				Messages []struct{ Offset int }
+				Next     *string
+			}
+			w := a.request("GET", path+v.Encode(), "")
+			if err := json.Unmarshal(w.Body.Bytes(), &page); err != nil || w.Code != 200 || len(got) > 200 {
+				t.Fatalf("%s: %s", query, w.Body)
+			}
+			for _, m := range page.Messages {
+				got = append(got, m.Offset)
+			}
+			if page.Next == nil {
+				break
+			}
+			v.Set("from", *page.Next)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: offsets %v, want %v", query, got, want)
+		}
+	}
+	expect("direction=backward", 199, 0, -1)
+	expect("direction=backward&from=7", 7, 0, -1) // the last page starts at offset 0
+	expect("direction=backward&from=18446744073709551615", 199, 0, -1)
+	expect("direction=backward&text=even", 198, 0, -2)
+	expect("from=150", 150, 199, 1)
+	expect("time=1970-01-01T00:02:41Z", 151, 199, 1)
+	expect("time=1970-01-01T00:02:41Z&direction=backward", 151, 0, -1)
+	expect("time=1970-01-01T00:02:41.5Z", 152, 199, 1)
+	expect("time=2000-01-01T00:00:00Z&direction=backward", 199, 0, -1)
+	a.do("GET", path+"time=2000-01-01T00:00:00Z", "", 200, `{"messages":[],"next":null}`)
+	a.do("GET", path+"time=1970-01-01T00:00:01Z&direction=backward", "", 200, `{"messages":[],"next":null}`)
+
+	a.do("PUT", "/api/policies/%2F/p", `{"pattern":"s","definition":{"max-length-bytes":500}}`, 201, "")
+	a.must(&command.Publish{VHost: []byte("/"), Key: []byte("s"), Properties: []byte{0, 0}})
+	info, _ := a.machine.Stream("/", "s")
+	if info.First == 0 {
+		t.Fatal("retention has removed nothing")
+	}
+	expect("direction=backward", 200, int(info.First), -1)
+	a.do("GET", path+"direction=backward&from=0", "", 200, `{"messages":[],"next":null}`)
+
+	a.do("GET", path+"direction=up", "", 400, "")
+	a.do("GET", path+"time=noon", "", 400, "")
+	a.do("PUT", "/api/queues/%2F/q", `{"durable":true}`, 201, "")
+	a.do("GET", "/api/queues/%2F/q/messages?direction=backward", "", 400, "")
 }

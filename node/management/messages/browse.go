@@ -58,6 +58,9 @@ func (c *call) browse() error {
 	if err != nil {
 		return err
 	}
+	if err := c.seek(q, &info); err != nil {
+		return err
+	}
 	if err := c.reserveFor(&info, q.Most, show); err != nil {
 		return err
 	}
@@ -69,10 +72,22 @@ func (c *call) browse() error {
 	answer := object{"messages": list, "next": nil}
 	var total, remaining int
 	c.View(func(m *fsm.Machine) {
-		if total = m.CountFrom(info.VHost, info.Name, from); next != 0 {
-			answer["next"], remaining = strconv.FormatUint(next, 10), m.CountFrom(info.VHost, info.Name, next)
+		ahead := func(of uint64) int {
+			if q.Backward {
+				return m.CountFrom(info.VHost, info.Name, 0) - m.CountFrom(info.VHost, info.Name, of)
+			}
+			return m.CountFrom(info.VHost, info.Name, of)
+		}
+		if total = ahead(from); next != 0 {
+			remaining = ahead(next)
 		}
 	})
+	if next != 0 {
+		if q.Backward {
+			next-- // the API's from is inclusive in both directions
+		}
+		answer["next"] = strconv.FormatUint(next, 10)
+	}
 	answer["scanned"], answer["remaining"] = total-remaining, remaining
 	return c.OK(answer)
 }
@@ -103,7 +118,9 @@ func (c *call) browsePage(q *request.MessageQuery, show *getRequest) (list []obj
 				continue
 			}
 			if i+1 < len(some.List) {
-				some.Next = some.List[i+1].Sequence
+				if some.Next = some.List[i+1].Sequence; q.Backward {
+					some.Next++
+				}
 			}
 			return found.list, some.Next, nil
 		}
@@ -256,6 +273,11 @@ func addBrowsed(o object, b *fsm.BrowsedMessage) {
 	o["delivery_count"], o["acquired_count"] = b.Tries.Failed, b.Tries.Acquired
 	o["expires_at"] = nil
 	if b.Expires != 0 {
-		o["expires_at"] = time.UnixMilli(b.Expires).UTC().Format("2006-01-02T15:04:05.000Z")
+		o["expires_at"] = timeText(b.Expires)
+	}
+	if b.At != 0 {
+		o["offset"], o["appended_at"] = b.Sequence, timeText(b.At)
 	}
 }
+
+func timeText(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z") }

@@ -15,6 +15,9 @@ type MessageQuery struct {
 	States fsm.MessageState
 	Most   int                         // messages to examine
 	Match  func(*command.Message) bool // nil: all
+	// Backward reads a stream from newer to older messages. From and Messages.Next are then one above
+	// the offset to begin at.
+	Backward bool
 }
 
 // Messages are the result of one ReadMessages.
@@ -34,9 +37,13 @@ func (c *Call) ReadMessages(q *MessageQuery) (found Messages, err error) {
 		defer runtime.Gosched() // else clients wait for the scheduler's 10 ms
 		defer c.router.searches.release(c.held.client, 1)
 	}
+	browse := (*fsm.Machine).Browse
+	if q.Backward {
+		browse = (*fsm.Machine).BrowseBackward
+	}
 	for range 3 { // a snapshot may remove a record before it is read
 		var w *fsm.BrowseWindow
-		c.View(func(m *fsm.Machine) { w = m.Browse(q.Queue.VHost, q.Queue.Name, q.From, q.States, q.Most) })
+		c.View(func(m *fsm.Machine) { w = browse(m, q.Queue.VHost, q.Queue.Name, q.From, q.States, q.Most) })
 		if w == nil {
 			return found, ErrNotFound
 		}
