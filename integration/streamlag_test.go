@@ -41,6 +41,11 @@ func TestStreamLag(t *testing.T) {
 	for _, n := range c.nodes {
 		expect(n, 7)
 	}
+	for args, want := range map[string]string{"--backward": "99 98", "--time=1h": "0 1", "--from=98": "98 99"} {
+		if got := strings.Fields(other.ctl(t, "-s", "browse", stream, "offset", "--count=2", args)); strings.Join(got, " ") != want {
+			t.Errorf("browse %s shows the offsets %v, want %s", args, got, want)
+		}
+	}
 	leader.kill(t)
 	must(t, (<-deliveries).Ack(false))
 	expect(other, 8)

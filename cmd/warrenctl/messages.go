@@ -80,25 +80,28 @@ type browsed struct {
 
 var browseColumns = []column{
 	col("id", "id", "sequence"), col("sequence"), col("state"), col("redelivered"), col("delivery_count"), col("exchange"), col("routing_key"),
-	{name: "properties", paths: []string{"properties"}, document: true}, col("expires_at"),
+	{name: "properties", paths: []string{"properties"}, document: true}, col("expires_at"), col("offset"), col("appended_at"),
 	col("payload_bytes"), col("payload"), col("payload_encoding"),
 }
 
 func (o *options) browseCommand() *cobra.Command {
 	var f filter
-	var state, from string
+	var state, from, at string
+	var backward bool
 	var count, truncate int
 	l := list{name: "browse", columns: browseColumns, defaults: []string{"id", "state", "exchange", "routing_key", "payload_bytes", "payload"}}
 	cmd := &cobra.Command{
 		Use:   "browse QUEUE [COLUMN...]",
-		Short: "Show or search the messages of a queue without consuming them",
+		Short: "Show or search the messages of a queue or stream without consuming them",
 		Long: `Show the messages of a queue in order, without consuming them or changing their redelivered flag.
 
 With a filter, it searches until it has --count matches, and reports its progress. Ctrl-C stops it,
 prints the matches so far, and says where to continue. --timeout applies to each step of a search.
 
+A stream can be read from an offset (--from), from a time, or backward, by default from its end.
+
 Columns: id, sequence, state, redelivered, delivery_count, exchange, routing_key, properties,
-expires_at, payload_bytes, payload, payload_encoding.`,
+expires_at, payload_bytes, payload, payload_encoding; of a stream also offset, appended_at.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			columns, err := l.choose(args[1:])
@@ -121,10 +124,22 @@ expires_at, payload_bytes, payload, payload_encoding.`,
 			if state != "" {
 				query.Set("state", state)
 			}
+			if backward {
+				query.Set("direction", "backward")
+			}
+			if ago, err := time.ParseDuration(at); err == nil {
+				at = time.Now().Add(-ago).Format(time.RFC3339Nano)
+			}
+			if at != "" {
+				query.Set("time", at)
+			}
 			o.banner("Browsing queue '%s' in vhost '%s' ...", args[0], o.vhost)
 			all, next, err := o.browse(cmd.Context(), path("queues", o.vhost, args[0], "messages"), query, from, count)
 			if err != nil && next == "" {
 				return nameMissing(err, "Queue '%s' in vhost '%s' does not exist", args[0], o.vhost)
+			}
+			if len(args) == 1 && len(all) > 0 && all[0]["offset"] != nil {
+				columns, _ = l.choose([]string{"offset,appended_at,exchange,routing_key,payload_bytes,payload"}) // they exist
 			}
 			if err := o.print(fill(columns, all)); err != nil {
 				return err
@@ -137,7 +152,9 @@ expires_at, payload_bytes, payload, payload_encoding.`,
 	}
 	f.flags(cmd)
 	cmd.Flags().StringVar(&state, "state", "", "only those in these `STATES`: ready, unacknowledged, parked, delayed, separated by commas")
-	cmd.Flags().StringVar(&from, "from", "", "go on at this `SEQUENCE`, from the end of another output")
+	cmd.Flags().StringVar(&from, "from", "", "start at this `SEQUENCE`, from the end of another output, or at this offset of a stream")
+	cmd.Flags().StringVar(&at, "time", "", "start a stream at this `TIME`, such as 2026-01-31T12:00:00Z, or 15m for 15 minutes ago")
+	cmd.Flags().BoolVar(&backward, "backward", false, "show the newer messages of a stream first")
 	cmd.Flags().IntVar(&count, "count", 50, "show at most `N` messages")
 	cmd.Flags().IntVar(&truncate, "truncate", 200, "`BYTES` of a payload to show")
 	return cmd

@@ -117,7 +117,7 @@ groups:
           summary: "{{ $value }} messages exceeded their delivery limit or a limit on routing, and are parked"
       # A replay lags too, but its lag shrinks.
       - alert: WarrenStreamConsumerFallsBehind
-        expr: warren_stream_consumer_max_lag_seconds > 300 and deriv(warren_stream_consumer_max_lag_seconds[5m]) > 0
+        expr: warren_stream_consumer_max_lag_seconds > 300 and deriv(rabbitmq_stream_consumer_max_offset_lag[5m]) >= 0
         for: 10m
         labels: {severity: warning}
         annotations:

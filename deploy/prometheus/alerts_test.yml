@@ -34,7 +34,9 @@ tests:
     interval: 1m
     input_series:
       - {series: 'warren_stream_consumer_max_lag_seconds{instance="stalled"}', values: 0+60x20}
-      - {series: 'warren_stream_consumer_max_lag_seconds{instance="replay"}', values: 86400-600x20}
+      - {series: 'warren_stream_consumer_max_lag_seconds{instance="replay"}', values: 600+10x20}
+      - {series: 'rabbitmq_stream_consumer_max_offset_lag{instance="stalled"}', values: 5x20}
+      - {series: 'rabbitmq_stream_consumer_max_offset_lag{instance="replay"}', values: 90000-1000x20}
     alert_rule_test:
       - eval_time: 20m
         alertname: WarrenStreamConsumerFallsBehind

@@ -327,6 +327,37 @@ async function keyboard() {
   await page.setViewportSize({ width: 1280, height: 900 });
 }
 
+// stream looks at a stream of 60 messages, whose consumer on n2 has received 7.
+async function stream() {
+  await visit(page, "queues?name=log", "Queues");
+  assert.equal(await page.getByRole("link", { name: "log", exact: true }).count(), 0, "a stream is not among the queues");
+  await visit(page, "queues/%2F/log", "log");
+  await page.getByText("from argument x-max-age").waitFor();
+  assert.equal(await page.getByRole("button", { name: "Purge" }).count(), 0);
+  const consumer = page.getByRole("table", { name: "Consumers" }).getByRole("row", { name: /projector/ });
+  await consumer.getByRole("cell", { name: "53", exact: true }).waitFor();
+  await consumer.getByText("stalled").waitFor();
+  const rows = page.getByRole("table", { name: "Messages" }).getByRole("rowheader");
+  const shows = (first, last) =>
+    eventually(`offsets ${first} to ${last}`, async () => {
+      const all = await rows.allTextContents();
+      return all[0] === String(first) && all.at(-1) === String(last);
+    });
+  await consumer.getByRole("link", { name: "7", exact: true }).click();
+  await shows(7, 56);
+  await page.getByRole("button", { name: "Older" }).click();
+  await shows(7, 0);
+  await page.getByLabel("Start at").selectOption("Newest message");
+  await page.getByRole("button", { name: "Go", exact: true }).click();
+  await shows(59, 10);
+  await page.getByRole("button", { name: "Older" }).click();
+  await shows(9, 0);
+  await page.getByLabel("Start at").selectOption("Time"); // an hour ago
+  await page.getByLabel("Direction").selectOption("Forward");
+  await page.getByRole("button", { name: "Go", exact: true }).click();
+  await shows(0, 49);
+}
+
 for (const step of [
   loginByKeyboard,
   declareAndBind,
@@ -337,6 +368,7 @@ for (const step of [
   deadLetters,
   searchAndRetry,
   longList,
+  stream,
   everyPage,
   keyboard,
   administer,

@@ -1,14 +1,15 @@
-// Browses and searches the messages of a queue page by page, without consuming them. Deletes or
-// retries single ones.
+// Browses and searches the messages of a queue or stream page by page, without consuming them.
+// Deletes or retries single ones.
 
 import { api, isAbort } from "./api.js";
 import { fill, h } from "./dom.js";
 import { number, plural } from "./format.js";
-import { field, form, sure } from "./form.js";
+import { form, sure } from "./form.js";
 import { filterFields, filterOf, searchFields } from "./filter.js";
 import { icon } from "./icons.js";
 import { isDeadLetter, messageTable } from "./messages.js";
 import { link } from "./router.js";
+import { streamStart } from "./streamstart.js";
 import { attempt, say } from "./toast.js";
 
 const states = ["ready", "unacknowledged", "delayed", "parked"];
@@ -19,7 +20,7 @@ const units = [
   { value: 86400, label: "days" },
 ];
 
-export function browser(context) {
+export function browser(context, { stream = false } = {}) {
   const { vhost, name } = context.params;
   const path = ["queues", vhost, name, "messages"];
   const result = h("section", { class: "card flush" });
@@ -30,6 +31,7 @@ export function browser(context) {
   let search = null; // aborts the requests for the page that is loading
   context.onEnd(() => search?.abort());
 
+  const start = stream ? streamStart(context, apply) : null;
   const find = form({ label: "Search messages", action: "Search", reset: false, fields: searchFields(), run: apply });
   find.element.classList.add("inline");
   const look = form({
@@ -37,7 +39,7 @@ export function browser(context) {
     action: "Show messages",
     reset: false,
     fields: [
-      { name: "state", label: "State", type: "select", options: [{ value: "", label: "All" }, ...states], value: "" },
+      !stream && { name: "state", label: "State", type: "select", options: [{ value: "", label: "All" }, ...states], value: "" },
       { name: "count", label: "Per page", type: "select", options: ["20", "50", "200"], value: "50" },
       ...filterFields(),
       {
@@ -50,7 +52,7 @@ export function browser(context) {
       },
       { name: "unit", label: "Unit of age", type: "select", options: units, value: 60 },
       { name: "younger", label: "Younger than", type: "number", min: 0, step: "any" },
-    ].map((f) => (f.read ? f : field(f))),
+    ],
     run: apply,
   });
 
@@ -73,7 +75,7 @@ export function browser(context) {
   // whole fetches one message with up to a mebibyte of its payload.
   async function whole(m) {
     const { messages } = await api.get(path, { from: m.sequence, count: 1, truncate: 1 << 20 });
-    if (messages[0]?.sequence !== m.sequence || messages[0].id !== m.id) throw new Error("The message has left the queue.");
+    if (messages[0]?.sequence !== m.sequence || messages[0].id !== m.id) throw new Error(`The message has left the ${stream ? "stream" : "queue"}.`);
     return messages[0];
   }
 
@@ -85,7 +87,8 @@ export function browser(context) {
     search = mine;
     try {
       do {
-        const query = { ...asked, count: asked.count - page.messages.length, from: page.next, truncate: 1024 };
+        const query = { ...asked, ...start?.query(), count: asked.count - page.messages.length, truncate: 1024 };
+        if (page.next) query.from = page.next;
         const { messages, next, scanned, remaining } = await api.get(path, query, mine.signal);
         Object.assign(page, { messages: [...page.messages, ...messages], next, remaining, scanned: page.scanned + scanned });
         page.partial = next !== null && page.messages.length < asked.count;
@@ -103,6 +106,12 @@ export function browser(context) {
     change();
     show();
   };
+
+  // goBack shows the previous page. Before the first page of a stream, it reverses the direction.
+  function goBack([top]) {
+    if (starts.length > 1) return turn(() => starts.pop());
+    start.reverseAt(top.offset);
+  }
 
   // actions returns the buttons that delete and retry a message of a page.
   const actions =
@@ -147,6 +156,13 @@ export function browser(context) {
     shown = { page, running };
     const { messages, next } = page;
     const first = starts.length === 1;
+    const nothing = stream ? "The stream has no messages from this start on." : "The queue is empty.";
+    const backward = start?.query().direction === "backward";
+    const [back, on] = !stream ? ["Back", "Next"] : backward ? ["Newer", "Older"] : ["Older", "Newer"];
+    const turns = [
+      h("button", { type: "button", class: "small", disabled: first && !(stream && messages.length), onclick: () => goBack(messages) }, back),
+      h("button", { type: "button", class: "small", disabled: next === null, onclick: () => turn(() => starts.push(next)) }, on),
+    ];
     said.textContent = running ? "Searching." : `${plural(messages.length, "message")} shown, page ${starts.length}`;
     fill(
       result,
@@ -157,7 +173,7 @@ export function browser(context) {
         h(
           "div",
           { class: "pager" },
-          messages.some(isDeadLetter)
+          !stream && messages.some(isDeadLetter)
             ? h("a", { class: "button small", href: link("queues", vhost, name, "move") }, "Move back to where they died…")
             : null,
           h("button", { type: "button", class: "small", onclick: () => turn(() => {}) }, "Refresh"),
@@ -174,24 +190,19 @@ export function browser(context) {
             },
             "First",
           ),
-          h("button", { type: "button", class: "small", disabled: first, onclick: () => turn(() => starts.pop()) }, "Back"),
-          h("button", { type: "button", class: "small", disabled: next === null, onclick: () => turn(() => starts.push(next)) }, "Next"),
+          backward ? turns.reverse() : turns,
         ),
       ),
       page.partial ? progress(page, running) : null,
       messages.length
-        ? messageTable(messages, { browsed: true, whole, actions: actions(page) })
+        ? messageTable(messages, { browsed: true, whole, actions: stream ? null : actions(page) })
         : h(
             "div",
             { class: "empty" },
             h("p", { class: "empty-title" }, page.partial ? "No match so far" : "No messages"),
             page.partial
               ? null
-              : h(
-                  "p",
-                  {},
-                  page.scanned ? `None of ${plural(page.scanned, "message")} matches.` : first ? "The queue is empty." : "No more messages follow.",
-                ),
+              : h("p", {}, page.scanned ? `None of ${plural(page.scanned, "message")} matches.` : first ? nothing : "No more messages follow."),
           ),
       h(
         "div",
@@ -207,7 +218,7 @@ export function browser(context) {
   return h(
     "div",
     { class: "stack" },
-    h("section", { class: "card" }, find.element),
+    h("section", { class: "card stack" }, start?.element, find.element),
     h("details", { class: "card fold" }, h("summary", {}, icon("plus"), h("h2", {}, "Filter")), h("div", { class: "fold-body" }, look.element)),
     result,
     said,

@@ -102,7 +102,8 @@ const nextOffset = (c) =>
 function progress(c, change) {
   if (!("offset_lag" in c)) return state("unknown", "warn");
   if (c.lag_seconds < keepsUp) return state("up to date", "good");
-  if (change?.lag < 0) return [state("catching up", ""), h("div", { class: "address" }, `about ${duration((c.offset_lag / -change.lag) * 1000)} left`)];
+  if (change?.lag < 0)
+    return [state("catching up", ""), h("div", { class: "address" }, `about ${duration((c.offset_lag / -change.lag) * 1000)} left`)];
   if (change?.read === 0) return [state("stalled", "bad"), full(c) ? h("div", { class: "address" }, "at its prefetch limit") : null];
   return state(change?.lag > 0 ? "falling behind" : "behind", "warn");
 }

@@ -1,7 +1,7 @@
 // A table of messages, and the details of one message.
 
 import { h } from "./dom.js";
-import { bytes, duration, exact, isDate, moment, number, plural, valueText } from "./format.js";
+import { bytes, duration, exact, isDate, moment, number, plural, secondOf, valueText } from "./format.js";
 import { dialog } from "./form.js";
 import { badge, state, time, values } from "./parts.js";
 import { facts, plainTable } from "./table.js";
@@ -42,6 +42,7 @@ function death([last]) {
 // messageTable lists messages. actions(message, before) returns buttons, which call before first.
 export function messageTable(list, { browsed = false, whole = null, actions = null } = {}) {
   const dead = list.some(isDeadLetter);
+  const stream = list.some((m) => m.appended_at);
   const opener = (m, i) =>
     h(
       "button",
@@ -49,14 +50,15 @@ export function messageTable(list, { browsed = false, whole = null, actions = nu
       browsed ? m.sequence : number(i + 1),
     );
   const columns = [
-    [{ label: "No.", class: "tight" }, opener],
+    [{ label: stream ? "Offset" : "No.", class: "tight" }, opener],
+    stream && [{ label: "Time", class: "tight", from: "s", title: "when the stream received it" }, appended],
     [{ label: "Payload" }, (m) => h("span", { class: "preview" }, m.payload_encoding === "string" ? m.payload.slice(0, 200) : "(binary)")],
     dead && [{ label: "Died in", title: "queue, reason and time" }, (m) => death(deathsOf(m))],
     list.some((m) => m.state && m.state !== "ready") && [{ label: "State", from: "s" }, (m) => state(m.state, kinds[m.state] ?? "")],
     [{ label: "Routing key", from: dead ? "m" : "s" }, (m) => m.routing_key || h("span", { class: "zero" }, "(empty)")],
     [{ label: "Exchange", from: dead ? "l" : "m" }, (m) => m.exchange || h("span", { class: "zero" }, "(default)")],
-    !dead && [{ label: "Age", num: true, from: "m", title: "since the publisher's timestamp" }, age],
-    [{ label: "Requeued", num: true, from: "l", title: "how often a consumer returned it" }, returns],
+    !dead && !stream && [{ label: "Age", num: true, from: "m", title: "since the publisher's timestamp" }, age],
+    !stream && [{ label: "Requeued", num: true, from: "l", title: "how often a consumer returned it" }, returns],
     [{ label: "Size", num: true, from: "m" }, (m) => bytes(m.payload_bytes)],
     actions && list.some((m) => m.id) && [{ label: "Actions", class: "tight", from: "s" }, (m) => h("div", { class: "row-actions" }, actions(m))],
   ].filter(Boolean);
@@ -66,6 +68,8 @@ export function messageTable(list, { browsed = false, whole = null, actions = nu
     list.map((m, i) => ({ key: m.sequence ?? i, cells: columns.map(([, cell]) => cell(m, i)) })),
   );
 }
+
+const appended = ({ appended_at: at }) => h("time", { datetime: at, title: exact(Date.parse(at)) }, secondOf(Date.parse(at)));
 
 const returns = (m) => (m.delivery_count ? number(m.delivery_count) : m.redelivered ? badge("redelivered") : h("span", { class: "zero" }, "0"));
 
@@ -81,6 +85,7 @@ async function show(m, whole, actions) {
     }
   }
   const { headers, ...properties } = message.properties;
+  const stream = Boolean(message.appended_at);
   const own = isDeadLetter(message) ? Object.fromEntries(Object.entries(headers).filter(([name]) => !/^x-(first-|last-)?death/.test(name))) : headers;
   await dialog(message.sequence ? `Message ${message.sequence}` : "Message", (close) =>
     h(
@@ -88,12 +93,13 @@ async function show(m, whole, actions) {
       { class: "stack" },
       failure ? h("p", { class: "note" }, `This message was loaded earlier. ${failure}`) : null,
       facts([
-        message.state ? ["State", state(message.state, kinds[message.state] ?? "")] : null,
+        stream ? ["Appended", exact(Date.parse(message.appended_at))] : null,
+        message.state && !stream ? ["State", state(message.state, kinds[message.state] ?? "")] : null,
         message.id ? ["ID in the queue", message.id] : null,
         ["Exchange", message.exchange || "(default)"],
         ["Routing key", message.routing_key || "(empty)"],
-        ["Redelivered", message.redelivered ? "yes" : "no"],
-        message.delivery_count !== undefined ? ["Requeued", plural(message.delivery_count, "time")] : null,
+        stream ? null : ["Redelivered", message.redelivered ? "yes" : "no"],
+        message.delivery_count !== undefined && !stream ? ["Requeued", plural(message.delivery_count, "time")] : null,
         sentAt(message) ? ["Timestamp", time(sentAt(message))] : null,
         message.expires_at ? ["Expires", time(Date.parse(message.expires_at))] : null,
       ]),

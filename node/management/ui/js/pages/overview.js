@@ -65,8 +65,12 @@ export function overviewPage(context) {
       tile("Published", perSecond("publish"), `${perSecond("confirm")} confirmed`),
       tile("Delivered", perSecond("deliver_get"), `${perSecond("ack")} acknowledged`),
       tile("Connections", short(objects.connections), plural(objects.channels, "channel"), link("connections")),
-      tile("Queues", short(objects.queues - objects.streams), `${number(objects.exchanges)} exchanges`, link("queues")),
-      objects.streams ? tile("Streams", short(objects.streams), bytes(totals.stream_size_bytes), link("streams")) : null,
+      tile(
+        "Queues",
+        short(objects.queues - objects.streams),
+        objects.streams ? streams(objects, totals) : `${number(objects.exchanges)} exchanges`,
+        link("queues"),
+      ),
       tile("Consumers", short(objects.consumers), `${number(totals.messages_unacknowledged)} unacknowledged`),
     );
     growing.hidden = queues.length === 0;
@@ -111,6 +115,8 @@ const growingQueues = (queues) => [
     queues.map((q) => ({ key: `${q.vhost}\u0000${q.name}`, cells: [marked(q), count(q.messages_ready), trendCell(q)] })),
   ),
 ];
+
+const streams = (objects, totals) => h("a", { href: link("streams") }, `${plural(objects.streams, "stream")}, ${bytes(totals.stream_size_bytes)}`);
 
 const byState = (totals) =>
   [

@@ -68,7 +68,7 @@ function overview(context) {
       fill(readers, h("header", { class: "card-head" }, h("h2", {}, "Consumers")), table(q.consumer_details));
       length.update(gauges(pick(q, retained), q.samples_since));
       rated.update(rates(pick(q.message_stats, traffic), q.samples_since));
-      fill(more, card("Retention", retention(q)), card("About this stream", about(q)));
+      fill(more, card("Retention", h("div", { class: "stack" }, retention(q))), card("About this stream", about(q)));
     },
   );
   return h(
@@ -92,7 +92,11 @@ function tiles(q) {
     end("Last offset", s.last_offset, s.last_timestamp),
     tile("Size", bytes(s.size_bytes), plural(q.messages, "message")),
     tile("Published", perSecond("publish"), `${perSecond("deliver_get")} delivered`),
-    tile("Highest lag", number(s.max_offset_lag), s.max_offset_lag ? `${duration(s.max_lag_seconds * 1000)} behind` : plural(q.consumers, "consumer")),
+    tile(
+      "Highest lag",
+      number(s.max_offset_lag),
+      s.max_offset_lag ? `${duration(s.max_lag_seconds * 1000)} behind` : plural(q.consumers, "consumer"),
+    ),
   ];
 }
 

@@ -59,7 +59,13 @@ export function streamsPage(context) {
       vhostField(),
       { name: "name", label: "Name", required: true, maxlength: 255 },
       { name: "age", label: "Maximum age", placeholder: "7D", help: "A number and Y, M, D, h, m or s." },
-      { name: "size", label: "Maximum size (MiB)", type: "number", min: 1, help: "Without a limit or a policy, the stream grows until the disk is full." },
+      {
+        name: "size",
+        label: "Maximum size (MiB)",
+        type: "number",
+        min: 1,
+        help: "Without a limit or a policy, the stream grows until the disk is full.",
+      },
     ],
     async run(v) {
       const args = { "x-queue-type": "stream" };
