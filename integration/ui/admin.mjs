@@ -113,7 +113,7 @@ export async function administer() {
   assert.ok(JSON.parse(readFileSync(file, "utf8")).queues.some((q) => q.name === "inbox"));
   await page.getByLabel("File").setInputFiles(file);
   await page.getByRole("button", { name: "Import…" }).click();
-  await page.getByRole("dialog").getByText("121 queues").waitFor();
+  await page.getByRole("dialog").getByText("122 queues").waitFor();
   await page.getByRole("dialog").getByRole("button", { name: "Import" }).click();
   await page.getByText("Definitions imported.").waitFor();
 
