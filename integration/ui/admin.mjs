@@ -190,3 +190,22 @@ export async function tabs() {
   await one.context().close();
   await api(http, "DELETE", ["users", "tabs"]);
 }
+
+// queueType gives a vhost its own default queue type, and returns it to the cluster's.
+export async function queueType() {
+  await api(http, "PUT", ["vhosts", "typed"], {});
+  await visit(page, "admin/vhosts/typed", "typed");
+  const change = page.getByRole("form", { name: "Change the virtual host" });
+  assert.equal(await change.getByLabel("Default queue type").inputValue(), "");
+  for (const [value, shown] of [
+    ["quorum", "quorum"],
+    ["", "classic (cluster's default)"],
+  ]) {
+    await change.getByLabel("Default queue type").selectOption(value);
+    await change.getByRole("button", { name: "Save" }).click();
+    await page.getByRole("definition").getByText(shown, { exact: true }).waitFor();
+  }
+  await shot(page, "vhost-queue-type");
+  await visit(page, "admin/vhosts", "Virtual hosts");
+  await api(http, "DELETE", ["vhosts", "typed"]);
+}

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { accessible, api, eventually, fits, noFaults, shot, visit } from "./lib.mjs";
-import { administer, byTags, closeConnection, logins, renameCluster, shovels, tabs } from "./admin.mjs";
+import { administer, byTags, closeConnection, logins, queueType, renameCluster, shovels, tabs } from "./admin.mjs";
 import { alarms, drain, killLeader, killOwnNode, lagging } from "./faults.mjs";
 import { pages } from "./pages.mjs";
 import { browser, hostile, http, inQueue, page } from "./stage.mjs";
@@ -374,6 +374,7 @@ for (const step of [
   administer,
   shovels,
   logins,
+  queueType,
   renameCluster,
   byTags,
   tabs,
