@@ -150,7 +150,6 @@ type SessionDetails struct {
 // A SessionConsumer is a consumer of a session.
 type SessionConsumer struct {
 	Tag, Queue string
-	Unsettled  int
 }
 
 // Session describes the session of a client.
@@ -163,7 +162,7 @@ func (m *Machine) Session(vhost, client string) (SessionDetails, bool) {
 	d := SessionDetails{SessionInfo: s.describe(v), WillPublish: s.will, WillDelay: s.willDelay}
 	d.WillAt, _ = s.willAt()
 	s.eachConsumer(func(c *queue.Consumer) {
-		d.Consumers = append(d.Consumers, SessionConsumer{c.Spec.Tag, c.Queue.Spec.Name, c.Unacked()})
+		d.Consumers = append(d.Consumers, SessionConsumer{c.Spec.Tag, c.Queue.Spec.Name})
 	})
 	return d, true
 }

@@ -20,6 +20,8 @@ var triedElsewhere = map[string]string{
 	"trace_on": "TestFirehose", "trace_off": "TestFirehose",
 	"await_online_nodes": "TestJoinClusterScripts",
 	"set_log_level":      "TestSetLogLevel", "list_mqtt_connections": "TestMQTTManagement",
+	"list_mqtt_sessions": "TestMQTTOperator", "show_mqtt_session": "TestMQTTOperator", "list_mqtt_subscriptions": "TestMQTTOperator", "end_mqtt_session": "TestMQTTOperator",
+	"list_retained": "TestMQTTOperator", "count_retained": "TestMQTTOperator", "delete_retained": "TestMQTTOperator",
 }
 
 // TestVerbs runs every command of warrenctl against real nodes, each against another one, and fails

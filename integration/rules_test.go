@@ -95,6 +95,7 @@ var allowedImports = map[string][]string{
 	"node/management/statistics": {"fsm", "fsm/topology", "node/management/request", "node/status"},
 	"node/management/clients":    {"fsm", "fsm/command", "node/management/request", "node/management/statistics", "node/status"},
 	"node/management/messages":   {"fsm", "fsm/access", "fsm/command", "node/management/request", "protocol/wire"},
+	"node/management/mqtt":       {"fsm", "fsm/access", "fsm/command", "fsm/topology", "node/management/clients", "node/management/request", "node/mqtt", "node/status", "protocol/mqtt"},
 	"node/management/nodes":      {"cluster/events", "fsm", "node/management/clients", "node/management/request", "node/management/statistics", "node/status", "protocol"},
 	"node/management/metrics":    {"fsm", "fsm/limit", "fsm/meter", "fsm/quota", "fsm/topology", "node/management/nodes", "node/management/request", "node/management/statistics", "node/status", "protocol"},
 	"node/management/resources": {"fsm", "fsm/access", "fsm/command", "fsm/limit", "fsm/policy", "fsm/quota", "fsm/topology", "node/management/clients",

@@ -15,6 +15,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/harness"
+	"warren/integration/mqtt"
 )
 
 // TestUI opens the pages of the nodes in a real browser, as integration/ui/walk.mjs says. With
@@ -81,6 +82,10 @@ func uiFixtures(t *testing.T, c *cluster) <-chan *amqp.Error {
 	must(t, ch.Qos(7, 0, false))
 	_, err = ch.Consume("log", "projector", false, false, false, false, amqp.Table{"x-stream-offset": "first"})
 	must(t, err)
+	sensor := mqtt.NewPatient(t, "sensor", c.node(2).MQTT)
+	must(t, sensor.Subscribe("orders/+"))
+	must(t, sensor.Retain("rooms/1/hall", "warm"))
+	must(t, sensor.Retain("rooms/1/cellar", "cold"))
 	ch = named(t, c.node(1), "consumes") // its connection is closed on a page
 	closed := ch.NotifyClose(make(chan *amqp.Error, 1))
 	if _, err := ch.Consume("many-001", "watched", false, false, false, false, nil); err != nil {

@@ -33,6 +33,7 @@ func (n *Node) managementConfig() management.Config {
 		Logger:    n.log,
 
 		MaxMessageSize: n.cfg.MaxMessageSize,
+		MQTTExchange:   n.cfg.MQTT.Exchange,
 		ConnectionMax:  n.cfg.ConnectionMax,
 		PerObject:      n.cfg.MetricsPerObject,
 		TargetSize:     func() int { return int(n.targetSize.Load()) },

@@ -46,7 +46,7 @@ type list struct {
 
 func lists() []list {
 	return []list{
-		listDelayed, listStreams, listStreamConsumers,
+		listDelayed, listStreams, listStreamConsumers, listMQTTSessions,
 		listExchanges, listBindings, listConsumers, listConnections, listMQTTConnections, listChannels, listVHosts,
 		listPolicies, listOperatorPolicies, listParameters, listGlobalParameters, shovelStatus,
 		listUsers, listPermissions, listTopicPermissions, listFeatureFlags, listClusterEvents,
@@ -55,12 +55,16 @@ func lists() []list {
 
 func (l *list) names() []string { return columnNames(l.columns) }
 
+// long returns the help text of a command with columns.
+func (l *list) long(short string) string {
+	return short + ".\n\nColumns: " + strings.Join(l.names(), ", ") + ".\nWithout any: " + strings.Join(l.defaults, ", ") + "."
+}
+
 func (o *options) listCommand(l list) *cobra.Command {
 	return &cobra.Command{
-		Use:   l.name + " [COLUMN...]",
-		Short: l.short,
-		Long: l.short + ".\n\nColumns: " + strings.Join(l.names(), ", ") +
-			".\nWithout any: " + strings.Join(l.defaults, ", ") + ".",
+		Use:       l.name + " [COLUMN...]",
+		Short:     l.short,
+		Long:      l.long(l.short),
 		ValidArgs: l.names(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			columns, err := l.choose(args)

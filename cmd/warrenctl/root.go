@@ -161,6 +161,7 @@ Commands, columns and output are those of rabbitmqctl where both have them.`,
 	root.AddCommand(o.vhostCommands()...)
 	root.AddCommand(o.limitCommands()...)
 	root.AddCommand(o.connectionCommands()...)
+	root.AddCommand(o.mqttCommands()...)
 	root.AddCommand(o.definitionCommands()...)
 	root.AddCommand(o.checkCommands()...)
 	root.AddCommand(o.diagnosticCommands()...)
@@ -262,7 +263,8 @@ func (o *options) command(use, short string, args cobra.PositionalArgs, f func(c
 // commandGroups orders the commands of the help text. A * in a name stands for any text.
 var commandGroups = []struct{ title, names string }{
 	{"Queues and messages", "list_queues list_stream* list_exchanges list_bindings list_consumers delete_queue purge_queue browse move *_message route *_delayed"},
-	{"Clients", "list_connections list_mqtt_connections list_channels close_*"},
+	{"Clients", "list_connections list_channels close_*"},
+	{"MQTT", "*_mqtt_* *_retained"},
 	{"Cluster", "status cluster_status leader observer *leadership drain revive await_* *_member forget_* *_app *reset join_cluster reload stop shutdown environment set_cluster_name reset_cluster_time listeners *_log_level"},
 	{"Backup and definitions", "backup *_definitions"},
 	{"Users and permissions", "*user *users *_password *_permissions *_user_* *_attempt_*"},

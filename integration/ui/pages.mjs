@@ -21,6 +21,8 @@ export const pages = [
   ["streams", "Streams"],
   ["streams/%2F/log", "log", true],
   ["streams/%2F/log/messages", "log"],
+  ["mqtt", "MQTT sessions"],
+  ["mqtt/retained", "Retained messages"],
   ["route", "Route preview"],
   ["cluster", "Cluster", true],
   ["cluster/n1", "n1", true],

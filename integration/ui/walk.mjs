@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { accessible, api, eventually, fits, noFaults, shot, visit } from "./lib.mjs";
 import { administer, byTags, closeConnection, logins, queueType, renameCluster, shovels, tabs } from "./admin.mjs";
 import { alarms, drain, killLeader, killOwnNode, lagging } from "./faults.mjs";
+import { mqtt } from "./mqtt.mjs";
 import { pages } from "./pages.mjs";
 import { browser, hostile, http, inQueue, page } from "./stage.mjs";
 
@@ -370,6 +371,7 @@ for (const step of [
   longList,
   stream,
   everyPage,
+  mqtt,
   keyboard,
   administer,
   shovels,

@@ -14,6 +14,7 @@ import (
 	"warren/node/management/clients"
 	"warren/node/management/messages"
 	"warren/node/management/metrics"
+	"warren/node/management/mqtt"
 	"warren/node/management/nodes"
 	"warren/node/management/request"
 	"warren/node/management/resources"
@@ -41,6 +42,7 @@ type Config struct {
 	Logger    *slog.Logger      // default: slog.Default()
 
 	MaxMessageSize int        // largest published payload in bytes; 0: no limit
+	MQTTExchange   string     // to which MQTT clients publish
 	ConnectionMax  int        // AMQP connections of this node; 0: no limit
 	PerObject      bool       // Server.Metrics serves /metrics/per-object at /metrics too
 	TargetSize     func() int // how many nodes the cluster is to have; 0: not known
@@ -92,6 +94,7 @@ func New(cfg Config) *Server {
 	s.router.Add(s.nodes.Routes()...)
 	s.router.Add(clients.Routes(cfg.Broker)...)
 	s.router.Add(messages.Routes(cfg.MaxMessageSize)...)
+	s.router.Add(mqtt.Routes(cfg.Broker, cfg.MQTTExchange)...)
 	s.router.Add(descriptionRoute())
 
 	mux := http.NewServeMux()

@@ -29,6 +29,7 @@ tags:
   - {name: Queues, description: "Queues and their messages"}
   - {name: Bindings, description: "Bindings"}
   - {name: Consumers, description: "Consumers"}
+  - {name: MQTT, description: "Sessions and retained messages of MQTT clients"}
   - {name: Virtual hosts, description: "Virtual hosts and their limits"}
   - {name: Users, description: "Users, permissions and their limits"}
   - {name: Policies, description: "Policies, operator policies and parameters"}
@@ -869,6 +870,130 @@ paths:
       summary: Cancels a delayed message
       responses:
         "204": {description: Done}
+        "401": {$ref: '#/components/responses/Unauthorized'}
+        "404": {$ref: '#/components/responses/NotFound'}
+        "503": {$ref: '#/components/responses/Unavailable'}
+  /mqtt/summary:
+    get:
+      tags: [MQTT]
+      operationId: getMqttSummary
+      summary: Counts sessions, subscriptions and retained messages
+      parameters: [{$ref: '#/components/parameters/columns'}]
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/MQTTSummary'}}}}
+        "400": {$ref: '#/components/responses/BadRequest'}
+        "401": {$ref: '#/components/responses/Unauthorized'}
+        "404": {$ref: '#/components/responses/NotFound'}
+        "503": {$ref: '#/components/responses/Unavailable'}
+  /mqtt/summary/{vhost}:
+    parameters: [{$ref: '#/components/parameters/vhost'}]
+    get:
+      tags: [MQTT]
+      operationId: getMqttSummaryVhost
+      summary: Counts sessions, subscriptions and retained messages of a virtual host
+      parameters: [{$ref: '#/components/parameters/columns'}]
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/MQTTSummary'}}}}
+        "400": {$ref: '#/components/responses/BadRequest'}
+        "401": {$ref: '#/components/responses/Unauthorized'}
+        "404": {$ref: '#/components/responses/NotFound'}
+        "503": {$ref: '#/components/responses/Unavailable'}
+  /mqtt/sessions:
+    get:
+      tags: [MQTT]
+      operationId: getMqttSessions
+      summary: Sessions, connected and absent
+      parameters: [{$ref: '#/components/parameters/columns'}, {$ref: '#/components/parameters/page'}, {$ref: '#/components/parameters/page_size'}, {$ref: '#/components/parameters/pagination'}, {$ref: '#/components/parameters/query_name'}, {$ref: '#/components/parameters/use_regex'}, {$ref: '#/components/parameters/sort'}, {$ref: '#/components/parameters/sort_reverse'}, {in: query, name: state, description: 'only sessions in this state', schema: {type: string, enum: [connected, absent]}}]
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {oneOf: [{type: array, items: {$ref: '#/components/schemas/MQTTSession'}}, {allOf: [{$ref: '#/components/schemas/Page'}, {properties: {items: {type: array, items: {$ref: '#/components/schemas/MQTTSession'}}}}]}]}}}}
+        "400": {$ref: '#/components/responses/BadRequest'}
+        "401": {$ref: '#/components/responses/Unauthorized'}
+        "404": {$ref: '#/components/responses/NotFound'}
+        "503": {$ref: '#/components/responses/Unavailable'}
+  /mqtt/sessions/{vhost}:
+    parameters: [{$ref: '#/components/parameters/vhost'}]
+    get:
+      tags: [MQTT]
+      operationId: getMqttSessionsVhost
+      summary: Sessions of a virtual host
+      parameters: [{$ref: '#/components/parameters/columns'}, {$ref: '#/components/parameters/page'}, {$ref: '#/components/parameters/page_size'}, {$ref: '#/components/parameters/pagination'}, {$ref: '#/components/parameters/query_name'}, {$ref: '#/components/parameters/use_regex'}, {$ref: '#/components/parameters/sort'}, {$ref: '#/components/parameters/sort_reverse'}, {in: query, name: state, description: 'only sessions in this state', schema: {type: string, enum: [connected, absent]}}]
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {oneOf: [{type: array, items: {$ref: '#/components/schemas/MQTTSession'}}, {allOf: [{$ref: '#/components/schemas/Page'}, {properties: {items: {type: array, items: {$ref: '#/components/schemas/MQTTSession'}}}}]}]}}}}
+        "400": {$ref: '#/components/responses/BadRequest'}
+        "401": {$ref: '#/components/responses/Unauthorized'}
+        "404": {$ref: '#/components/responses/NotFound'}
+        "503": {$ref: '#/components/responses/Unavailable'}
+  /mqtt/sessions/{vhost}/{client}:
+    parameters: [{$ref: '#/components/parameters/vhost'}, {$ref: '#/components/parameters/client'}]
+    get:
+      tags: [MQTT]
+      operationId: getMqttSessionsVhostClient
+      summary: A session with its will and its connection
+      parameters: [{$ref: '#/components/parameters/columns'}]
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/MQTTSession'}}}}
+        "400": {$ref: '#/components/responses/BadRequest'}
+        "401": {$ref: '#/components/responses/Unauthorized'}
+        "404": {$ref: '#/components/responses/NotFound'}
+        "503": {$ref: '#/components/responses/Unavailable'}
+    delete:
+      tags: [MQTT]
+      operationId: deleteMqttSessionsVhostClient
+      summary: Disconnects a client and ends its session
+      parameters: [{in: query, name: will, description: 'publish or discard; required if the session has a will', schema: {type: string}}]
+      responses:
+        "204": {description: Done}
+        "400": {$ref: '#/components/responses/BadRequest'}
+        "401": {$ref: '#/components/responses/Unauthorized'}
+        "404": {$ref: '#/components/responses/NotFound'}
+        "503": {$ref: '#/components/responses/Unavailable'}
+  /mqtt/sessions/{vhost}/{client}/subscriptions:
+    parameters: [{$ref: '#/components/parameters/vhost'}, {$ref: '#/components/parameters/client'}]
+    get:
+      tags: [MQTT]
+      operationId: getMqttSessionsVhostClientSubscriptions
+      summary: Subscriptions of a session
+      parameters: [{$ref: '#/components/parameters/columns'}, {$ref: '#/components/parameters/page'}, {$ref: '#/components/parameters/page_size'}, {$ref: '#/components/parameters/pagination'}, {$ref: '#/components/parameters/query_name'}, {$ref: '#/components/parameters/use_regex'}, {$ref: '#/components/parameters/sort'}, {$ref: '#/components/parameters/sort_reverse'}]
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {oneOf: [{type: array, items: {$ref: '#/components/schemas/MQTTSubscription'}}, {allOf: [{$ref: '#/components/schemas/Page'}, {properties: {items: {type: array, items: {$ref: '#/components/schemas/MQTTSubscription'}}}}]}]}}}}
+        "400": {$ref: '#/components/responses/BadRequest'}
+        "401": {$ref: '#/components/responses/Unauthorized'}
+        "404": {$ref: '#/components/responses/NotFound'}
+        "503": {$ref: '#/components/responses/Unavailable'}
+  /mqtt/retained/{vhost}:
+    parameters: [{$ref: '#/components/parameters/vhost'}]
+    get:
+      tags: [MQTT]
+      operationId: getMqttRetainedVhost
+      summary: Retained messages that the user may read, by topic
+      parameters: [{in: query, name: filter, description: 'a topic or an MQTT topic filter; without one, all topics', schema: {type: string}}, {in: query, name: after, description: 'next of an earlier answer', schema: {type: string}}, {in: query, name: count, description: 'messages; default 50', schema: {type: integer, minimum: 1, maximum: 500}}, {in: query, name: truncate, description: 'bytes of each payload; default 1024', schema: {type: integer, minimum: 0}}]
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/RetainedPage'}}}}
+        "400": {$ref: '#/components/responses/BadRequest'}
+        "401": {$ref: '#/components/responses/Unauthorized'}
+        "404": {$ref: '#/components/responses/NotFound'}
+        "503": {$ref: '#/components/responses/Unavailable'}
+    delete:
+      tags: [MQTT]
+      operationId: deleteMqttRetainedVhost
+      summary: Deletes retained messages that the user may read and write
+      parameters: [{in: query, name: filter, description: 'a topic or an MQTT topic filter; required', schema: {type: string}}, {in: query, name: after, description: 'next of an earlier answer', schema: {type: string}}]
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/RetainedDeleted'}}}}
+        "400": {$ref: '#/components/responses/BadRequest'}
+        "401": {$ref: '#/components/responses/Unauthorized'}
+        "404": {$ref: '#/components/responses/NotFound'}
+        "503": {$ref: '#/components/responses/Unavailable'}
+  /mqtt/retained/{vhost}/count:
+    parameters: [{$ref: '#/components/parameters/vhost'}]
+    get:
+      tags: [MQTT]
+      operationId: getMqttRetainedVhostCount
+      summary: Counts the retained messages that the user may read
+      parameters: [{in: query, name: filter, description: 'a topic or an MQTT topic filter; without one, all topics', schema: {type: string}}]
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/RetainedCount'}}}}
+        "400": {$ref: '#/components/responses/BadRequest'}
         "401": {$ref: '#/components/responses/Unauthorized'}
         "404": {$ref: '#/components/responses/NotFound'}
         "503": {$ref: '#/components/responses/Unavailable'}
@@ -2196,6 +2321,7 @@ components:
     user: {in: path, name: user, required: true, description: 'name of a user', schema: {type: string}}
     password: {in: path, name: password, required: true, description: 'a password', schema: {type: string}}
     connection: {in: path, name: connection, required: true, description: 'name of a connection', schema: {type: string}}
+    client: {in: path, name: client, required: true, description: 'id of an MQTT client', schema: {type: string}}
     channel: {in: path, name: channel, required: true, description: 'name of a channel', schema: {type: string}}
     policy: {in: path, name: policy, required: true, description: 'name of a policy', schema: {type: string}}
     name: {in: path, name: name, required: true, description: 'name of a parameter', schema: {type: string}}
@@ -2720,6 +2846,15 @@ components:
       required: [name, user, vhost, state, node, type, protocol, auth_mechanism, ssl, peer_host, peer_port, host, port, channels, channel_max, frame_max, timeout, client_properties, send_pend, connected_at, recv_oct, recv_cnt, send_oct, send_cnt]
       properties:
         name: {type: string}
+        mqtt:
+          description: 'Only for MQTT clients'
+          type: object
+          properties:
+            clean_start: {type: boolean}
+            receive_maximum: {type: integer, description: 'most unacknowledged messages to the client'}
+            inflight_in: {type: integer, description: 'messages of the client that are not committed yet'}
+            messages_published: {type: integer}
+          additionalProperties: false
         user: {type: string}
         user_who_performed_action: {type: string}
         vhost: {type: string}
@@ -3095,6 +3230,90 @@ components:
         due: {type: integer}
         due_at: {type: string}
         bytes: {type: integer}
+      additionalProperties: false
+    MQTTSummary:
+      type: object
+      properties:
+        sessions_connected: {type: integer}
+        sessions_absent: {type: integer}
+        subscriptions: {type: integer, description: 'a shared subscription counts once'}
+        retained_messages: {type: integer}
+        retained_bytes: {type: integer}
+      additionalProperties: false
+    MQTTSession:
+      description: 'Times are milliseconds since the Unix epoch'
+      type: object
+      required: [client_id, vhost, state]
+      properties:
+        client_id: {type: string}
+        vhost: {type: string}
+        state: {type: string, enum: [connected, absent]}
+        subscriptions: {type: integer}
+        has_will: {type: boolean}
+        messages_queued: {type: integer, description: 'not sent yet; without those of shared subscriptions'}
+        bytes_queued: {type: integer}
+        inflight_out: {type: integer, description: 'sent to the client, not acknowledged yet'}
+        awaiting_release: {type: integer, description: 'QoS 2 messages of the client without PUBREL'}
+        expiry_interval: {type: [integer, 'null'], description: 'seconds that the session outlives its connection; null: no limit'}
+        disconnected_at: {type: [integer, 'null']}
+        expires_at: {type: [integer, 'null']}
+        connection: {type: [object, 'null'], description: 'null if the client is absent, or the user may not see its connection. Lists have a part of Connection'}
+        will:
+          description: 'Not in lists'
+          type: [object, 'null']
+          properties:
+            delay: {type: integer, description: seconds}
+            due_at: {type: [integer, 'null']}
+            retain: {type: boolean}
+            message: {description: 'null if the user may not read its topic', oneOf: [{type: 'null'}, {$ref: '#/components/schemas/MQTTMessage'}]}
+          additionalProperties: false
+      additionalProperties: false
+    MQTTSubscription:
+      type: object
+      properties:
+        filter: {type: string}
+        group: {type: string, description: 'of a shared subscription; else empty'}
+        qos: {type: integer}
+        no_local: {type: boolean}
+        retain_as_published: {type: boolean}
+        retain_handling: {type: integer}
+        identifier: {type: integer, description: '0: none'}
+        queue: {type: string}
+        queue_messages_ready: {type: integer, description: 'of all subscriptions that use the queue'}
+      additionalProperties: false
+    MQTTMessage:
+      type: object
+      required: [topic, qos, payload, payload_encoding, payload_bytes, properties]
+      properties:
+        topic: {type: string}
+        qos: {type: integer}
+        payload: {type: string}
+        payload_encoding: {type: string, enum: [string, base64]}
+        payload_bytes: {type: integer}
+        properties: {type: object, description: 'payload_format, message_expiry_interval, content_type, response_topic, correlation_data, user_properties'}
+        expires_at: {type: [integer, 'null'], description: 'milliseconds since the Unix epoch'}
+      additionalProperties: false
+    RetainedPage:
+      type: object
+      required: [messages, next]
+      properties:
+        messages: {type: array, items: {$ref: '#/components/schemas/MQTTMessage'}}
+        next: {type: [string, 'null'], description: 'after of the next page; null: this is the last'}
+      additionalProperties: false
+    RetainedCount:
+      type: object
+      required: [count, bytes]
+      properties:
+        count: {type: integer}
+        bytes: {type: integer}
+      additionalProperties: false
+    RetainedDeleted:
+      type: object
+      required: [deleted, kept, next]
+      properties:
+        deleted: {type: integer}
+        kept: {type: integer, description: 'the user may not write their topics'}
+        next: {type: [string, 'null'], description: 'repeat the request with this as after; null: done'}
       additionalProperties: false
     Action:
       type: object

@@ -170,7 +170,7 @@ func (c *connection) open(m *mqtt.Connect, assigned bool) error {
 	if m.Version < mqtt.V5 && !m.Clean {
 		asked = math.MaxUint32
 	}
-	c.expiry = c.expiryOf(asked)
+	c.expiry, c.clean = c.expiryOf(asked), m.Clean
 	cmd := &command.SessionOpen{VHost: c.vhost, Client: c.client, Conn: c.s.ID, Clean: m.Clean, Expiry: c.expiry}
 	if m.Will != nil {
 		if err := c.checkTopic(m.Will.Topic); err != nil {

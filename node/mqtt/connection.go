@@ -60,6 +60,7 @@ type connection struct {
 	expiry              uint64 // of the session, as command.SessionOpen has it
 	most                int    // bytes of a packet that the client accepts
 	prefetch            uint32 // messages that the client accepts without acknowledging them
+	clean               bool   // the client asked for a clean start
 	bridge              bool   // its subscriptions have No Local and Retain As Published
 	terse               bool   // the client wants no reasons but for the end of the connection
 

@@ -13,6 +13,7 @@ func (c *connection) info() status.Connection {
 	i.Dropped = c.drops()
 	i.AuthMechanism = "none"
 	i.ClientProperties = map[string]any{"client_id": c.client}
+	i.MQTT = &status.MQTT{CleanStart: c.clean, ReceiveMaximum: int(c.prefetch), InflightIn: c.sent - c.outcomes, Published: c.sent}
 	if len(c.properties) > 0 {
 		all := map[string]any{}
 		for v := range c.properties.All() {

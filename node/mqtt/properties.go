@@ -208,7 +208,11 @@ func (c *connection) parse(m *command.Message, expires int64) received {
 	if ms, err := strconv.ParseInt(p.Expiration, 10, 64); err == nil {
 		v, _ := p.Headers.Get(headerExpiry)
 		extra, _ := wire.Int(v)
-		to = to.AppendNumber(mqtt.MessageExpiry, leftSeconds(ms, expires, c.s.ClusterTime(), extra))
+		var now time.Time
+		if expires != 0 { // Decode has no session
+			now = c.s.ClusterTime()
+		}
+		to = to.AppendNumber(mqtt.MessageExpiry, leftSeconds(ms, expires, now, extra))
 	}
 	if p.Present&wire.FlagContentType != 0 {
 		to = to.AppendBytes(mqtt.ContentType, valid(p.ContentType))

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"warren/fsm/command"
+	"warren/fsm/topology"
 	"warren/node/session"
 	"warren/protocol/mqtt"
 )
@@ -51,7 +52,16 @@ func (c *connection) resumeSession(s *command.ConnState) *command.Error {
 }
 
 // resumed returns the subscriptions of a consumer that the machine has kept.
-func (c *connection) resumed(tag, queue string) (all []*subscription) {
+func (c *connection) resumed(tag, queue string) []*subscription {
+	all := subscriptionsOf(c.cfg.Exchange, tag, func() []topology.Binding { return c.cfg.State.Bindings(c.vhost, queue) })
+	if len(all) == 1 && all[0].shared() {
+		c.consumer(tag).only = all[0]
+	}
+	return all
+}
+
+// subscriptionsOf reads subscriptions from a consumer's tag, or from the bindings of its queue.
+func subscriptionsOf(exchange, tag string, bindings func() []topology.Binding) (all []*subscription) {
 	if tag != tagQoS0 && tag != tagQoS1 {
 		var options uint8
 		var identifier uint32
@@ -59,11 +69,10 @@ func (c *connection) resumed(tag, queue string) (all []*subscription) {
 			return nil
 		}
 		s := newSubscription(strings.SplitN(tag, " ", 3)[2], mqtt.ParseOptions(options), identifier)
-		c.consumer(tag).only = s
 		return []*subscription{s}
 	}
-	for _, b := range c.cfg.State.Bindings(c.vhost, queue) {
-		if b.Source != c.cfg.Exchange {
+	for _, b := range bindings() {
+		if b.Source != exchange {
 			continue // an AMQP client has bound the queue
 		}
 		s := newSubscription(string(appendKey(nil, b.Key)), mqtt.Options{}, 0)

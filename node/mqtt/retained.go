@@ -3,7 +3,6 @@ package mqtt
 import (
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"warren/fsm"
@@ -54,15 +53,8 @@ func (c *connection) sendRetained() {
 			continue
 		}
 		filter := r.to.filter
-		prefix := filter
-		if i := strings.IndexAny(filter, "+#"); i >= 0 {
-			prefix = filter[:i]
-			if filter[i] == '#' {
-				prefix = strings.TrimSuffix(prefix, "/") // a/# matches a
-			}
-		}
 		all, next, more, err := c.cfg.State.Retained(c.vhost, &fsm.RetainedQuery{
-			Prefix: prefix, After: r.after, Most: slice, Bytes: maxUnwritten,
+			Prefix: mqtt.LiteralPrefix(filter), After: r.after, Most: slice, Bytes: maxUnwritten,
 			Match: func(topic string) bool { return mqtt.Matches(filter, topic) },
 		})
 		if err != nil {

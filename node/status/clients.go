@@ -68,6 +68,15 @@ type Connection struct {
 
 	ConnectedAt  int64     `json:"connected_at"` // milliseconds since the Unix epoch
 	ChannelInfos []Channel `json:"channel_infos"`
+	MQTT         *MQTT     `json:"mqtt,omitempty"`
+}
+
+// MQTT is what only the connections of MQTT clients have.
+type MQTT struct {
+	CleanStart     bool   `json:"clean_start"`
+	ReceiveMaximum int    `json:"receive_maximum"` // unacknowledged messages to the client
+	InflightIn     uint64 `json:"inflight_in"`     // messages of the client that are not committed yet
+	Published      uint64 `json:"messages_published"`
 }
 
 // Channel describes an AMQP channel.

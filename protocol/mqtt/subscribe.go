@@ -79,7 +79,7 @@ func ParseSubscribe(p Packet, v Version, maxFilters int) (m Subscribe, err error
 		case s.NoLocal && IsShared(s.Filter):
 			c.fail(protocolError("no local in a shared subscription"))
 		default:
-			if err := checkFilter(s.Filter); err != nil {
+			if err := CheckFilter(s.Filter); err != nil {
 				c.fail(err)
 			}
 		}
@@ -127,7 +127,7 @@ func ParseUnsubscribe(p Packet, v Version, maxFilters int) (m Unsubscribe, err e
 		}
 		filter := c.text()
 		if c.err == nil {
-			c.err = checkFilter(filter)
+			c.err = CheckFilter(filter)
 		}
 		m.Filters = append(m.Filters, filter)
 	}
@@ -201,9 +201,9 @@ func WithoutGroup(filter string) string {
 	return rest
 }
 
-// checkFilter refuses a topic filter that is empty, or has a wildcard that is not a whole level or,
+// CheckFilter refuses a topic filter that is empty, or has a wildcard that is not a whole level or,
 // for #, not the last level.
-func checkFilter(filter []byte) error {
+func CheckFilter(filter []byte) error {
 	if IsShared(filter) {
 		group, rest, _ := bytes.Cut(filter[len(sharedPrefix):], []byte("/"))
 		if len(group) == 0 || bytes.ContainsAny(group, "+#") || len(rest) == 0 {
@@ -221,6 +221,18 @@ func checkFilter(filter []byte) error {
 		}
 	}
 	return nil
+}
+
+// LiteralPrefix returns what all topics begin with that match a filter.
+func LiteralPrefix(filter string) string {
+	i := strings.IndexAny(filter, "+#")
+	switch {
+	case i < 0:
+		return filter
+	case filter[i] == '#':
+		return strings.TrimSuffix(filter[:i], "/") // a/# matches a
+	}
+	return filter[:i]
 }
 
 // Matches reports whether a topic name matches a filter without its group. Wildcards at the start

@@ -117,6 +117,12 @@ func (c *Call) connectionList(some []status.ConnectionRef) (request.Builder, err
 	return func(i int) object { return list[i] }, err
 }
 
+// Describe returns a connection as the API shows it; nil if it is closed.
+func (c *Call) Describe(r *status.ConnectionRef) (request.Object, error) {
+	build, err := c.connectionList([]status.ConnectionRef{*r})
+	return build(0), err
+}
+
 func connectionObject(conn *status.Connection) (object, error) {
 	o, err := request.ToObject(conn)
 	if err != nil {

@@ -8,12 +8,12 @@ import (
 )
 
 // sumFamilies are the metrics of /metrics.
-var sumFamilies = append([]family{queueSums, streamSums, exchangeSums, connectionSums, channelSums, waitingSum, maxEntryWork, usageSums}, append(globalFamilies, nodeFamilies...)...)
+var sumFamilies = append([]family{queueSums, streamSums, exchangeSums, connectionSums, channelSums, waitingSum, maxEntryWork, usageSums, mqttSums}, append(globalFamilies, nodeFamilies...)...)
 
 // objectFamilies have a series for each object.
 var objectFamilies = []family{
 	queueFamily(queueCoarse, queueConsumers, queueMetrics, queueDeliveries), streamFamily, streamLagFamily, exchangeFamily,
-	connectionFamily(connectionBytes, connectionMetrics), channelFamily, workFamily, usageFamily,
+	connectionFamily(connectionBytes, connectionMetrics), channelFamily, workFamily, usageFamily, mqttFamily,
 }
 
 // detailedFamilies are the metrics of /metrics/detailed, by RabbitMQ's names.
@@ -36,6 +36,7 @@ var detailedFamilies = map[string]family{
 	"connection_metrics":            connectionFamily(connectionMetrics),
 	"channel_metrics":               channelFamily,
 	"vhost_usage":                   usageFamily,
+	"vhost_mqtt":                    mqttFamily,
 	"vhost_status":                  vhostFamily,
 	"vhost_work":                    workFamily,
 	"exchange_names":                exchangeNameFamily,

@@ -174,6 +174,7 @@ var gates = []gate{
 	gateAt(policymakers, policymakers, "policies"),
 	gateAt(policymakers, admins, "operator-policies"),
 	gateAt(inVHost, policymakers, "delayed"), // the publisher may be another user
+	gateAt(seesVHost, inVHost, "mqtt"),
 	gateAt(policymakers, policymakers, "parameters"),
 	gateAt(seesShovels, policymakers, "shovels"),
 	gateAt(policymakers, policymakers, "shovels", "vhost"), // the URIs of parameters have passwords

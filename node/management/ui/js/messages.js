@@ -133,7 +133,7 @@ const deaths = (list) =>
     ),
   );
 
-function payloadTitle(m) {
+export function payloadTitle(m) {
   const part = partial(m) ? `, the first ${bytes(shownBytes(m))} of ${bytes(m.payload_bytes)}` : "";
   return `Payload${m.payload_encoding === "base64" ? " (base64)" : ""}${part || `, ${bytes(m.payload_bytes)}`}`;
 }
@@ -143,7 +143,7 @@ const shownBytes = (m) =>
 const partial = (m) => shownBytes(m) < m.payload_bytes;
 
 // payloadText formats complete JSON, and returns other text unchanged.
-function payloadText(m) {
+export function payloadText(m) {
   if (m.payload_bytes === 0) return "(empty)";
   if (m.payload_encoding === "string" && /^\s*[[{]/.test(m.payload) && !partial(m)) {
     try {

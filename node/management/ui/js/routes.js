@@ -5,6 +5,7 @@ import { clusterPage, nodePage } from "./pages/cluster.js";
 import { channelPage, channelsPage, connectionPage, connectionsPage } from "./pages/connections.js";
 import { eventsPage } from "./pages/events.js";
 import { exchangePage, exchangesPage } from "./pages/exchanges.js";
+import { clientPage, retainedPage, sessionsPage } from "./pages/mqtt.js";
 import { overviewPage } from "./pages/overview.js";
 import { policiesPage } from "./pages/policies.js";
 import { queuePage } from "./pages/queue.js";
@@ -35,6 +36,9 @@ export const routes = [
   ["streams", streamsPage, "streams"],
   ["streams/:vhost/:name", streamPage, "streams"],
   ["streams/:vhost/:name/:tab", streamPage, "streams"],
+  ["mqtt", sessionsPage, "mqtt"],
+  ["mqtt/sessions/:vhost/:client", clientPage, "mqtt"],
+  ["mqtt/retained", retainedPage, "mqtt"],
   ["route", routePage, "route"],
   ["cluster", clusterPage, "cluster"],
   ["cluster/:name", nodePage, "cluster"],

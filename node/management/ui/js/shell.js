@@ -1,5 +1,6 @@
 // The frame around all pages: navigation and global settings.
 
+import { api } from "./api.js";
 import { h, fill } from "./dom.js";
 import { icon } from "./icons.js";
 import { interval, intervals, refreshAll, setInterval } from "./live.js";
@@ -14,6 +15,7 @@ const sections = [
   ["exchanges", "Exchanges"],
   ["queues", "Queues"],
   ["streams", "Streams"],
+  ["mqtt", "MQTT"],
   ["route", "Route preview"],
   ["cluster", "Cluster", may.monitor],
   ["admin", "Admin", may.makePolicies],
@@ -43,6 +45,13 @@ export function shell({ onLeave, onVHost }) {
     ),
     h("p", { class: "side-foot" }, `Warren ${session.version}`),
   );
+  // MQTT is listed once the user's vhosts have a session or a retained message.
+  const mqtt = links.get("mqtt").parentElement;
+  mqtt.hidden = true;
+  async function offerMQTT(section) {
+    const counts = section === "mqtt" ? [1] : await api.get(["mqtt", "summary"]).then(Object.values, () => []); // pages report errors
+    if (counts.some(Boolean)) mqtt.hidden = false;
+  }
   const menu = h(
     "button",
     {
@@ -118,6 +127,7 @@ export function shell({ onLeave, onVHost }) {
     element,
     main,
     select(section) {
+      if (mqtt.hidden) offerMQTT(section);
       for (const [id, a] of links) {
         if (id === section) a.setAttribute("aria-current", "page");
         else a.removeAttribute("aria-current");

@@ -5,7 +5,7 @@ import { consumerTable } from "../consumers.js";
 import { fill, h } from "../dom.js";
 import { bytes, bytesRate, number, rate } from "../format.js";
 import { form, dialog } from "../form.js";
-import { badge, card, channelLink, connectionLink, count, state, time, values, vhostColumn, withVHost } from "../parts.js";
+import { badge, card, channelLink, connectionLink, count, state, tile, time, values, vhostColumn, withVHost } from "../parts.js";
 import { go, link } from "../router.js";
 import { may, session } from "../session.js";
 import { dataTable, facts } from "../table.js";
@@ -141,12 +141,36 @@ export function channelsPage(context) {
 const whenGone = (context, what) => (e) =>
   context.problem(e?.status === 404 ? new Error(`This ${what} is closed. The page shows its last state.`) : e);
 
+export const connectionCard = (c) =>
+  card(
+    "About this connection",
+    facts([
+      ["State", state(c.state, stateKind(c.state))],
+      ["User", c.user],
+      ["Virtual host", c.vhost],
+      ["Node", c.node],
+      ["Connected", time(c.connected_at)],
+      ["Protocol", c.protocol],
+      ["Authentication", c.auth_mechanism],
+      [c.mqtt ? "Keep-alive" : "Heartbeat", c.timeout ? `${c.timeout} s` : "none"],
+      c.mqtt ? ["Traffic", `${bytes(c.recv_oct)} received, ${bytes(c.send_oct)} sent`] : ["Largest frame", bytes(c.frame_max)],
+      ["Client address", `${c.peer_host}:${c.peer_port}`],
+      ["Server address", `${c.host}:${c.port}`],
+      ["TLS", c.ssl ? [c.ssl_protocol, c.ssl_cipher].filter(Boolean).join(", ") : "no"],
+      c.peer_cert_subject ? ["Client certificate", c.peer_cert_subject] : null,
+      c.peer_cert_validity ? ["Certificate is valid", c.peer_cert_validity] : null,
+      c.client_properties.user_property ? ["User properties", values(c.client_properties.user_property)] : null,
+    ]),
+  );
+
 export function connectionPage(context) {
   const { name } = context.params;
   const about = h("div", { class: "stack" });
   context.live(
     (signal) => api.get(["connections", name], {}, signal),
     (c) => {
+      const client = c.mqtt && c.client_properties.client_id;
+      if (client && !/^\.{1,2}$/.test(client)) return location.replace(link("mqtt", "sessions", c.vhost, client));
       if (c.user_provided_name) context.retitle(c.user_provided_name, `Connection ${name}`);
       fill(
         about,
@@ -158,25 +182,7 @@ export function connectionPage(context) {
           tile("Channels", number(c.channels), c.channel_max ? `at most ${number(c.channel_max)}` : "no limit"),
           tile("Send buffer", bytes(c.send_pend), "waiting to be sent"),
         ),
-        card(
-          "About this connection",
-          facts([
-            ["State", state(c.state, stateKind(c.state))],
-            ["User", c.user],
-            ["Virtual host", c.vhost],
-            ["Node", c.node],
-            ["Connected", time(c.connected_at)],
-            ["Protocol", c.protocol],
-            ["Authentication", c.auth_mechanism],
-            ["Heartbeat", c.timeout ? `${c.timeout} s` : "none"],
-            ["Largest frame", bytes(c.frame_max)],
-            ["Client address", `${c.peer_host}:${c.peer_port}`],
-            ["Server address", `${c.host}:${c.port}`],
-            ["TLS", c.ssl ? [c.ssl_protocol, c.ssl_cipher].filter(Boolean).join(", ") : "no"],
-            c.peer_cert_subject ? ["Client certificate", c.peer_cert_subject] : null,
-            c.peer_cert_validity ? ["Certificate is valid", c.peer_cert_validity] : null,
-          ]),
-        ),
+        connectionCard(c),
         card("Client properties", values(c.client_properties)),
       );
     },
@@ -190,16 +196,13 @@ export function connectionPage(context) {
   return {
     title: name,
     crumbs: [["Connections", link("connections")]],
-    actions: h("button", { type: "button", class: "danger-line", onclick: () => close(name) }, "Close"),
+    actions: h("button", { type: "button", class: "danger-line", onclick: async () => (await closeConnection(name)) && go("connections") }, "Close"),
     body: [about, channels.element],
   };
 }
 
-const tile = (name, value, about) =>
-  h("div", { class: "tile" }, h("dt", {}, name), h("dd", {}, h("span", { class: "big" }, value), h("span", { class: "about" }, about)));
-
-// close asks for a reason, which the client is told.
-async function close(name) {
+// closeConnection asks for a reason, which the client is told. It reports whether it closed the connection.
+export async function closeConnection(name) {
   const reason = await dialog(
     "Close this connection?",
     (done) =>
@@ -219,9 +222,9 @@ async function close(name) {
         run: async (v) => done(v.reason),
       }).element,
   );
-  if (reason === undefined) return;
+  if (reason === undefined) return false;
   const header = new TextEncoder().encode(reason).every((b) => b >= 32 && b < 127) ? { "X-Reason": reason } : {};
-  if (await attempt("Connection closed.", () => api.delete(["connections", name], { headers: header }))) go("connections");
+  return attempt("Connection closed.", () => api.delete(["connections", name], { headers: header }));
 }
 
 export function channelPage(context) {
