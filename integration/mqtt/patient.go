@@ -106,8 +106,15 @@ func (p *Patient) read() (packet, error) {
 
 // Publish publishes a message with QoS 1 or 2. It returns when the server has taken it over.
 func (p *Patient) Publish(qos int, topic, payload string) error {
+	return p.publish(qos<<1, topic, payload)
+}
+
+// Retain publishes a retained message with QoS 1.
+func (p *Patient) Retain(topic, payload string) error { return p.publish(1<<1|1, topic, payload) }
+
+func (p *Patient) publish(flags int, topic, payload string) error {
 	p.last = p.last%65535 + 1
-	flags, received := qos<<1, false
+	qos, received := flags>>1, false
 	return p.persist(func() error {
 		next, want := p.t.message(flags, p.last, topic, payload), []byte{puback, pubrec}[qos-1]
 		flags |= dup

@@ -38,8 +38,8 @@ func (a *api) mqttClient(id string, conn uint64) {
 	}
 }
 
-// as returns the API for a new user with a tag. An empty pattern of topics gives no permissions.
-func (a *api) as(user, tag, readTopics, writeTopics string) *api {
+// newUser returns the API for a new user with a tag. An empty pattern of topics gives no permissions.
+func (a *api) newUser(user, tag, readTopics, writeTopics string) *api {
 	a.do("PUT", "/api/users/"+user, `{"password":"p","tags":"`+tag+`"}`, 201, "")
 	if readTopics != "" {
 		a.do("PUT", "/api/permissions/%2F/"+user, `{"configure":"^$","write":".*","read":".*"}`, 201, "")
@@ -72,13 +72,13 @@ func TestMQTTSessions(t *testing.T) {
 		{"filter":"jobs/#","group":"g","qos":1},{"filter":"to/+","group":"","qos":2,"no_local":true,"identifier":7,"queue_messages_ready":1}]`)
 	a.do("GET", sessions+"/none", "", 404, notFoundBody)
 
-	monitor, narrow := a.as("monitor", "monitoring", "", ""), a.as("narrow", "management", "^secret.here", "^$")
+	monitor, narrow := a.newUser("monitor", "monitoring", "", ""), a.newUser("narrow", "management", "^secret.here", "^$")
 	monitor.do("GET", sessions+"/away", "", 200, `{"will":{"delay":5,"message":null}}`)
 	narrow.do("GET", sessions+"/away", "", 200, `{"will":{"message":null}}`)
 	narrow.do("GET", sessions+"/here", "", 200, `{"will":{"message":{"payload":"gone"}}}`)
 	monitor.do("DELETE", sessions+"/away?will=discard", "", 401, "")
 	narrow.do("DELETE", sessions+"/away?will=discard", "", 401, "")
-	stranger := a.as("stranger", "management", "", "")
+	stranger := a.newUser("stranger", "management", "", "")
 	stranger.do("GET", sessions, "", 401, "")
 	stranger.do("GET", "/api/mqtt/sessions", "", 200, `[]`)
 
@@ -107,7 +107,7 @@ func TestMQTTRetained(t *testing.T) {
 	a.do("GET", "/api/mqtt/retained/none", "", 404, notFoundBody)
 	a.do("DELETE", retained, "", 400, "")
 
-	monitor, narrow := a.as("monitor", "monitoring", "", ""), a.as("narrow", "management", `^a\.`, `\.1$`)
+	monitor, narrow := a.newUser("monitor", "monitoring", "", ""), a.newUser("narrow", "management", `^a\.`, `\.1$`)
 	monitor.do("GET", retained, "", 401, "")
 	monitor.do("GET", "/api/mqtt/summary", "", 200, `{"retained_messages":6,"retained_bytes":26}`)
 	narrow.do("GET", retained, "", 200, `{"messages":[{"topic":"a/1"},{"topic":"a/2"}]}`)
@@ -121,7 +121,7 @@ func TestMQTTRetained(t *testing.T) {
 	a.do("DELETE", retained+"?filter=%23", "", 200, fmt.Sprintf(`{"deleted":%d,"kept":0}`, many+4))
 	a.do("GET", retained, "", 200, `{"messages":[{"topic":"$x"}]}`)
 	a.View(func(m *fsm.Machine) {
-		if err := m.Check(); err != nil {
+		if _, err := m.Check(); err != nil {
 			t.Error(err)
 		}
 	})
