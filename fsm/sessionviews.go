@@ -79,6 +79,7 @@ type SessionInfo struct {
 	// These count the client's own queues, not those of shared subscriptions.
 	Waiting      int
 	WaitingBytes uint64
+	Dropped      queue.Drops
 }
 
 // eachConsumer calls f for the consumers of a session.
@@ -116,6 +117,9 @@ func (s *session) describe(v *listing) SessionInfo {
 		info.Subscriptions += bindings
 		info.Waiting += q.Ready()
 		info.WaitingBytes += q.ReadyBytes()
+		for why, n := range q.Dropped {
+			info.Dropped[why] += n
+		}
 	})
 	return info
 }

@@ -15,6 +15,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/harness"
+	"warren/integration/mqtt"
 	"warren/node/management/openapitest"
 )
 
@@ -114,6 +115,8 @@ func TestOpenAPI(t *testing.T) {
 	d.make()
 	d.client(vhost)
 	d.use(c)
+	d.params["client"] = vhost
+	must(t, mqtt.NewPatient(t, vhost, c.node(0).MQTT).Subscribe(vhost))
 	skipped := []string{"GET connections/{connection}/sessions"} // there are none
 	for _, operation := range spec.Operations() {
 		if method, _, _ := strings.Cut(operation, " "); method != "GET" || slices.Contains(skipped, operation) {
@@ -123,8 +126,14 @@ func TestOpenAPI(t *testing.T) {
 			d.do(operation, nil, 200, "destination", "amq.topic")
 			continue
 		}
+		if strings.Contains(operation, "{client}") {
+			d.do(operation, nil, 200, "vhost", "/")
+			continue
+		}
 		d.do(operation, nil, 200)
 	}
+	d.do("DELETE mqtt/sessions/{vhost}/{client}", nil, 204, "vhost", "/")
+	d.do("DELETE mqtt/retained/{vhost}?filter=a", nil, 200)
 	d.do("GET connections/{connection}/sessions", nil, 400)
 	d.lists()
 	d.errors()

@@ -26,6 +26,7 @@ func timeCol(name string, paths ...string) column {
 
 var sessionColumns = []column{
 	col("client_id"), col("vhost"), col("state"), col("subscriptions"), col("messages_queued"), col("bytes_queued"), col("inflight_out"),
+	col("messages_dropped"), {name: "messages_dropped_by_reason", paths: []string{"messages_dropped_by_reason"}, document: true},
 	col("awaiting_release"), col("has_will"), col("expiry_interval"), timeCol("disconnected_at"), timeCol("expires_at"),
 	col("conn_name", "connection.name"), col("user", "connection.user"), col("node", "connection.node"),
 	timeCol("connected_at", "connection.connected_at"),
@@ -44,6 +45,7 @@ var listMQTTSessions = list{
 var sessionFields = slices.Concat(sessionColumns, []column{
 	col("protocol", "connection.protocol"), col("keep_alive", "connection.timeout"), col("clean_start", "connection.mqtt.clean_start"),
 	col("inflight_in", "connection.mqtt.inflight_in"), col("receive_maximum", "connection.mqtt.receive_maximum"),
+	{name: "connection_dropped_by_reason", paths: []string{"connection.messages_dropped_by_reason"}, document: true},
 	col("will_topic", "will.message.topic"), col("will_qos", "will.message.qos"), col("will_payload", "will.message.payload"),
 	col("will_payload_encoding", "will.message.payload_encoding"), col("will_retain", "will.retain"), col("will_delay", "will.delay"),
 	timeCol("will_due_at", "will.due_at"),

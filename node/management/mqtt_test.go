@@ -59,11 +59,12 @@ func TestMQTTSessions(t *testing.T) {
 	p := mqttPublish("to/x", "four")
 	p.Properties = wire.AppendProperties(nil, &wire.Properties{Present: wire.FlagDeliveryMode, DeliveryMode: 2})
 	a.must(p)
+	a.must(mqttPublish("to/x", "QoS 0"))
 
 	const sessions = "/api/mqtt/sessions/%2F"
 	a.do("GET", "/api/mqtt/summary", "", 200, `{"sessions_connected":1,"sessions_absent":1,"subscriptions":3}`)
 	a.do("GET", sessions+"?sort=client_id", "", 200, `[
-		{"client_id":"away","state":"absent","disconnected_at":1000,"expires_at":61000,"subscriptions":2,"messages_queued":1,"bytes_queued":4},
+		{"client_id":"away","state":"absent","disconnected_at":1000,"expires_at":61000,"subscriptions":2,"messages_queued":1,"bytes_queued":4,"messages_dropped":1},
 		{"client_id":"here","state":"connected","disconnected_at":null,"expires_at":null,"expiry_interval":60,"has_will":true}]`)
 	a.do("GET", "/api/mqtt/sessions?state=absent", "", 200, `[{"client_id":"away"}]`)
 	a.do("GET", sessions+"?page=1&name=HER", "", 200, `{"total_count":2,"items":[{"client_id":"here"}]}`)

@@ -3252,6 +3252,8 @@ components:
         has_will: {type: boolean}
         messages_queued: {type: integer, description: 'not sent yet; without those of shared subscriptions'}
         bytes_queued: {type: integer}
+        messages_dropped: {type: integer, description: 'by the queues of the client; its connection has further counts'}
+        messages_dropped_by_reason: {type: object, additionalProperties: {type: integer}}
         inflight_out: {type: integer, description: 'sent to the client, not acknowledged yet'}
         awaiting_release: {type: integer, description: 'QoS 2 messages of the client without PUBREL'}
         expiry_interval: {type: [integer, 'null'], description: 'seconds that the session outlives its connection; null: no limit'}

@@ -43,15 +43,16 @@ func (c *call) listSessions() error {
 		Omit: func(s placed) bool { return state != "" && stateOf(&s.Item) != state },
 		Name: func(s placed) string { return s.Item.Client },
 		Keys: map[string]func(placed) any{
-			"client_id":       func(s placed) any { return s.Item.Client },
-			"vhost":           func(s placed) any { return s.VHost },
-			"state":           func(s placed) any { return stateOf(&s.Item) },
-			"subscriptions":   func(s placed) any { return s.Item.Subscriptions },
-			"messages_queued": func(s placed) any { return s.Item.Waiting },
-			"bytes_queued":    func(s placed) any { return s.Item.WaitingBytes },
-			"inflight_out":    func(s placed) any { return s.Item.Unsettled },
-			"disconnected_at": func(s placed) any { return s.Item.Left },
-			"expires_at":      func(s placed) any { return cmp.Or(s.Item.Ends, math.MaxInt64) },
+			"client_id":        func(s placed) any { return s.Item.Client },
+			"vhost":            func(s placed) any { return s.VHost },
+			"state":            func(s placed) any { return stateOf(&s.Item) },
+			"subscriptions":    func(s placed) any { return s.Item.Subscriptions },
+			"messages_queued":  func(s placed) any { return s.Item.Waiting },
+			"bytes_queued":     func(s placed) any { return s.Item.WaitingBytes },
+			"messages_dropped": func(s placed) any { return s.Item.Dropped.Total() },
+			"inflight_out":     func(s placed) any { return s.Item.Unsettled },
+			"disconnected_at":  func(s placed) any { return s.Item.Left },
+			"expires_at":       func(s placed) any { return cmp.Or(s.Item.Ends, math.MaxInt64) },
 		},
 		Build: func(some []placed) (request.Builder, error) {
 			all := make([]*session, len(some))
@@ -81,7 +82,7 @@ func (c *call) sessionObjects(some []*session) ([]object, []*status.ConnectionRe
 		o := object{
 			"client_id": s.Client, "vhost": s.VHost, "state": stateOf(s), "subscriptions": s.Subscriptions, "has_will": s.Will,
 			"messages_queued": s.Waiting, "bytes_queued": s.WaitingBytes, "inflight_out": s.Unsettled, "awaiting_release": s.Unreleased,
-			"expiry_interval": nil, "connection": nil,
+			"messages_dropped": s.Dropped.Total(), "messages_dropped_by_reason": s.Dropped.Named(), "expiry_interval": nil, "connection": nil,
 		}
 		if s.Expiry != command.Forever {
 			o["expiry_interval"] = s.Expiry / 1000

@@ -69,6 +69,25 @@ export const values = (o) => {
 
 export const card = (title, ...content) => h("section", { class: "card" }, title ? h("h2", {}, title) : null, content);
 
+const dropReasons = {
+  offline_qos0: "QoS 0 while absent",
+  offline_limit: "over the limit while absent",
+  slow_client: "read too slowly",
+  expired: "expired",
+  maxlen: "queue full",
+  too_large: "too large for the client",
+  qos2_redelivery: "QoS 2 sent to another member",
+};
+
+// drops returns the total and the reasons of counts of dropped messages.
+export function drops(...counts) {
+  const all = counts.flatMap((c) => Object.entries(c ?? {})).filter(([, n]) => n > 0);
+  return {
+    total: all.reduce((sum, [, n]) => sum + n, 0),
+    reasons: all.map(([why, n]) => `${dropReasons[why] ?? why.replaceAll("_", " ")}: ${number(n)}`).join("; "),
+  };
+}
+
 // scoped is the part of a path for the vhost that is chosen.
 export const scoped = (kind) => (session.vhost === null ? [kind] : [kind, session.vhost]);
 

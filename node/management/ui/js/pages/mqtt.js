@@ -5,7 +5,7 @@ import { fill, h } from "../dom.js";
 import { dialog, form, sure } from "../form.js";
 import { bytes, duration, number, plural } from "../format.js";
 import { payloadText, payloadTitle } from "../messages.js";
-import { badge, card, count, scoped, state, tabs, tile, time, values, vhostColumn, vhostField, withVHost } from "../parts.js";
+import { badge, card, count, drops, scoped, state, tabs, tile, time, values, vhostColumn, vhostField, withVHost } from "../parts.js";
 import { go, link } from "../router.js";
 import { session } from "../session.js";
 import { dataTable, facts, plainTable } from "../table.js";
@@ -63,6 +63,7 @@ const sessionColumns = [
     title: "sent, not acknowledged yet",
     cell: (s) => count(s.inflight_out),
   },
+  { id: "dropped", label: "Dropped", sort: "messages_dropped", num: true, from: "m", cell: (s) => count(s.messages_dropped) },
   {
     id: "left",
     label: "Absent since",
@@ -158,6 +159,7 @@ function clientCards(s) {
   const c = s.connection?.mqtt ? s.connection : null;
   const expiry =
     s.expiry_interval === null ? "never" : s.expiry_interval ? `${seconds(s.expiry_interval)} after a disconnect` : "with the connection";
+  const dropped = drops(s.messages_dropped_by_reason, c?.messages_dropped_by_reason);
   const about = facts([
     ["State", presence(s)],
     ["Virtual host", s.vhost],
@@ -174,7 +176,7 @@ function clientCards(s) {
       tile("Queued", number(s.messages_queued), `${bytes(s.bytes_queued)}, not sent yet`),
       tile("In flight to client", number(s.inflight_out), c ? `at most ${number(c.mqtt.receive_maximum)}` : "not acknowledged yet"),
       c ? tile("In flight from client", number(c.mqtt.inflight_in), `${number(c.mqtt.messages_published)} published in total`) : null,
-      tile("Subscriptions", number(s.subscriptions), "topic filters"),
+      tile("Dropped", number(dropped.total), dropped.reasons || "messages for this client"),
     ),
     card("Session", about),
   ];
