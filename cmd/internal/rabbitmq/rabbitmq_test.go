@@ -180,6 +180,7 @@ func TestRead(t *testing.T) {
 				mqtt.vhost = devices
 				mqtt.allow_anonymous = false
 				web_mqtt.tcp.port = 8080
+				web_mqtt.ws_path = /mqtt
 				web_mqtt.ssl.listener = 127.0.0.1:8443
 				mqtt.max_session_expiry_interval_seconds = infinity
 				mqtt.tcp_listen_options.backlog = 4096`},

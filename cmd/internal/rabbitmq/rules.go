@@ -170,7 +170,7 @@ var rules = []rule{
 	{key: "queue_types.*, exchange_types.local_random.enabled, deprecated_features.permit.transient_nonexcl_queues, deprecated_features.permit.global_qos",
 		same: "true", refuse: "this feature cannot be disabled: remove the key"},
 	{key: "quorum_queue.property_equivalence.relaxed_checks_on_redeclaration", same: "false",
-		refuse: "a redeclaration must have the queue's type and arguments: fix the clients, and remove the key"},
+		refuse: "a redeclaration may say classic for quorum, but its flags and arguments must match: remove the key"},
 	{key: "message_interceptors.outgoing.timestamp.enabled", same: "false", effect: noAMQP10},
 	{key: "message_interceptors.*, mqtt.message_interceptors.*", refuse: "the broker adds no headers to messages: let publishers set them, and remove the key"},
 	{key: "product.name, product.version, server_properties.*", refuse: "the server properties of connection.start are fixed: remove the key"},
@@ -214,7 +214,7 @@ var rules = []rule{
 		"definitions.hashing.algorithm, mqtt.retained_message_store_dets_sync_interval, vm_memory_high_watermark_paging_ratio", tunes: storage},
 	{key: "vm_memory_calculation_strategy, memory_monitor_interval, disk_monitor_*, delegate_count, default_worker_pool_size, hipe_compile, erlang.K, " +
 		"background_gc_*, socket_writer.gc_threshold, writer_gc_threshold, credit_flow_default_credit, channel_operation_timeout, channel_tick_interval, " +
-		"vhost_restart_strategy, sysmon_handler.*, credentials_obfuscation.*, kernel.*, os_mon.*, shovel.local.max_credit, mqtt.mailbox_soft_limit, " +
+		"vhost_restart_strategy, sysmon_handler.*, credentials_obfuscation.*, kernel.*, os_mon.*, shovel.local.max_credit, " +
 		"deprecated_features.permit.*, argument *", tunes: runtime},
 
 	{key: "mqtt.listeners.tcp, mqtt.listeners.tcp.*", flag: "mqtt-addr", apply: listener("mqtt-addr", mqttPort)},
@@ -237,6 +237,7 @@ var rules = []rule{
 	{key: "mqtt.max_packet_size_authenticated", same: "16777216", refuse: "one limit applies to all protocols: use max_message_size"},
 	{key: "web_mqtt.ws_opts.max_frame_size", same: "infinity", refuse: "one limit applies to all protocols: use max_message_size"},
 	{key: "mqtt.max_packet_size_unauthenticated", refuse: "CONNECT has a fixed limit of 576 KiB: remove the key"},
+	{key: "mqtt.mailbox_soft_limit", same: "200", refuse: "the backlog of QoS 0 has its own limits, see docs/mqtt.md: remove the key"},
 	{key: "mqtt.ssl_cert_login_san_type, mqtt.ssl_cert_login_san_index", tunes: unused},
 	{key: "web_mqtt.tcp.listener", flag: "web-mqtt-addr", apply: listener("web-mqtt-addr", webMQTTPort)},
 	{key: "web_mqtt.tcp.port", flag: "web-mqtt-addr", apply: port("web-mqtt-addr")},
@@ -244,7 +245,7 @@ var rules = []rule{
 	{key: "web_mqtt.ssl.listener", flag: "web-mqtts-addr", apply: listener("web-mqtts-addr", webMQTTSPort)},
 	{key: "web_mqtt.ssl.port", flag: "web-mqtts-addr", apply: port("web-mqtts-addr")},
 	{key: "web_mqtt.ssl.ip", flag: "web-mqtts-addr", apply: host("web-mqtts-addr", webMQTTSPort)},
-	{key: "web_mqtt.ws_path", same: "/ws", refuse: "MQTT over WebSockets is at /ws: change the clients"},
+	{key: "web_mqtt.ws_path", flag: "web-mqtt-addr", apply: keep}, // the port accepts every path
 	{key: "web_mqtt.proxy_protocol", flag: "proxy-protocol", apply: proxyProtocol("web-mqtt")},
 	{key: "mqtt.tcp_listen_options*, mqtt.num_*, web_mqtt.num_*, web_mqtt.tcp.backlog, web_mqtt.ssl.backlog, web_mqtt.cowboy_opts.*, " +
 		"web_mqtt.ws_opts.compress, web_mqtt.ws_opts.idle_timeout, web_mqtt.use_file_handle_cache", tunes: sockets},
