@@ -217,6 +217,7 @@ func (d *described) use(c *cluster) {
 	d.do("POST exchanges/{vhost}/{exchange}/route", fields{"routing_key": "k"}, 200)
 	d.do("POST queues/{vhost}/{queue}/get", fields{"count": 1, "ackmode": "ack_requeue_true", "encoding": "auto"}, 200)
 	d.do("POST queues/{vhost}/{queue}/move", fields{"to": fields{"queue": "other"}, "count": 1}, 200)
+	d.retryAndDelete()
 	var delayed []struct{ ID string }
 	if err := json.Unmarshal(d.do("GET delayed/{vhost}", nil, 200), &delayed); err != nil || len(delayed) != 1 {
 		d.t.Fatalf("%d delayed messages, %v", len(delayed), err)
@@ -274,6 +275,21 @@ func (d *described) errors() {
 	// Like RabbitMQ, definitions accept only true and false, and the other paths accept texts too.
 	d.do("POST definitions", fields{"queues": []fields{{"name": "odd", "vhost": d.params["vhost"], "durable": "true"}}}, 400)
 	d.do("GET queues/{vhost}/{queue}", nil, 404, "queue", "odd")
+}
+
+// retryAndDelete retries a message that waits for its delivery time, and deletes it.
+func (d *described) retryAndDelete() {
+	d.do("PUT queues/{vhost}/{queue}", fields{"durable": true, "arguments": fields{"x-queue-type": "quorum"}}, 201, "queue", "later")
+	headers := fields{"x-opt-delivery-time": time.Now().Add(time.Hour).UnixMilli()}
+	message := fields{"properties": fields{"headers": headers}, "routing_key": "later", "payload": "text", "payload_encoding": "string"}
+	d.do("POST exchanges/{vhost}/{exchange}/publish", message, 200, "exchange", "amq.default")
+	var found struct{ Messages []struct{ ID string } }
+	if err := json.Unmarshal(d.do("GET queues/{vhost}/{queue}/messages", nil, 200, "queue", "later"), &found); err != nil || len(found.Messages) != 1 {
+		d.t.Fatalf("browsed %+v, %v", found, err)
+	}
+	d.do("POST queues/{vhost}/{queue}/messages/{id}/retry", nil, 200, "queue", "later", "id", found.Messages[0].ID)
+	d.do("DELETE queues/{vhost}/{queue}/messages/{id}", nil, 204, "queue", "later", "id", found.Messages[0].ID)
+	d.do("DELETE queues/{vhost}/{queue}", nil, 204, "queue", "later")
 }
 
 // remove deletes everything.

@@ -55,6 +55,10 @@ func TestSearch(t *testing.T) {
 			t.Errorf("%s, one match: %+v", kind, p)
 		}
 	}
+	if p := a.search("stream", "correlation_id=c1&count=1&direction=backward"); len(p.Messages) != 1 || p.Messages[0].Payload != "<3>" ||
+		p.Remaining < 2 || p.Scanned+p.Remaining != 4 {
+		t.Errorf("backward: %+v", p)
+	}
 	a.do("GET", "/api/queues/%2F/classic/messages?text="+strings.Repeat("x", 256), "", 400, `{"error":"bad_request"}`)
 	a.do("POST", "/api/queues/%2F/classic/move", `{"to":{"queue":"stream"},"filter":{"text":"1","correlation_id":"c1"}}`, 200, `{"moved":1}`)
 }
