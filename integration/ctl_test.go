@@ -115,6 +115,13 @@ func TestVerbs(t *testing.T) {
 	has(run("list_consumers -p VHOST"), "tag")
 	run("list_streams -p VHOST") // TestStreamLag checks the values
 	run("list_stream_consumers -p VHOST")
+	if _, err := ch.QueueDeclare("s", true, false, false, false, amqp.Table{"x-queue-type": "stream"}); err != nil {
+		t.Fatal(err)
+	}
+	run("reset_stream_offset -p VHOST s reader first")
+	has(run("list_stream_offsets -p VHOST s"), "reader\t-1\t0")
+	run("delete_stream_offset -p VHOST s reader")
+	run("delete_queue -p VHOST s")
 	has(run("list_connections -p VHOST user state"), "guest\trunning")
 	has(run("list_channels -p VHOST user prefetch_count"), "guest\t2")
 	run("list_unresponsive_queues -p VHOST")

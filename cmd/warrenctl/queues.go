@@ -23,7 +23,7 @@ var listQueues = list{
 		col("messages_persistent"), col("message_bytes_ready"), col("message_bytes_unacknowledged"), col("message_bytes_parked"),
 		col("message_bytes_delayed"), col("message_bytes"), col("message_bytes_persistent"),
 		col("consumers"), col("consumer_utilisation"), col("consumer_capacity"), col("head_message_timestamp"), col("idle_since"), col("memory"),
-		col("state"), col("type"), col("leader"), col("members"), col("online"), col("vhost"),
+		col("oldest_ready_age_seconds"), col("state"), col("type"), col("leader"), col("members"), col("online"), col("vhost"),
 	},
 	defaults: []string{"name", "messages"},
 }

@@ -152,6 +152,7 @@ Commands, columns and output are those of rabbitmqctl where both have them.`,
 		o.routeCommand(), o.backupCommand(), o.setLogLevelCommand(),
 	)
 	root.AddCommand(o.maintenanceCommands()...)
+	root.AddCommand(o.offsetCommands()...)
 	root.AddCommand(o.policyCommands()...)
 	root.AddCommand(o.parameterCommands()...)
 	root.AddCommand(o.shovelCommands()...)
@@ -262,7 +263,7 @@ func (o *options) command(use, short string, args cobra.PositionalArgs, f func(c
 
 // commandGroups orders the commands of the help text. A * in a name stands for any text.
 var commandGroups = []struct{ title, names string }{
-	{"Queues and messages", "list_queues list_stream* list_exchanges list_bindings list_consumers delete_queue purge_queue browse move *_message route *_delayed"},
+	{"Queues and messages", "list_queues list_stream* list_exchanges list_bindings list_consumers delete_queue purge_queue browse move *_message route *_delayed *_stream_offset"},
 	{"Clients", "list_connections list_channels close_*"},
 	{"MQTT", "*_mqtt_* *_retained"},
 	{"Cluster", "status cluster_status leader observer *leadership drain revive await_* *_member forget_* *_app *reset join_cluster reload stop shutdown environment set_cluster_name reset_cluster_time listeners *_log_level"},

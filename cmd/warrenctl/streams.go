@@ -11,7 +11,7 @@ var listStreams = list{
 		{name: "last_timestamp", paths: []string{"stream.last_timestamp"}, time: true},
 		streamCol("max_bytes"), streamCol("max_bytes_source"), streamCol("max_age_seconds"), streamCol("max_age_source"),
 		col("policy"), col("operator_policy"), col("arguments"), col("publish_rate", "message_stats.publish_details.rate"),
-		col("consumers"), streamCol("max_offset_lag"), streamCol("max_lag_seconds"), col("vhost"),
+		col("consumers"), streamCol("max_offset_lag"), streamCol("max_lag_seconds"), streamCol("stored_offsets"), col("vhost"),
 	},
 	defaults: []string{"name", "first_offset", "last_offset", "size_bytes", "consumers", "max_offset_lag", "max_lag_seconds"},
 }

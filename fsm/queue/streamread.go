@@ -34,6 +34,8 @@ type StreamInfo struct {
 
 	Oldest, Newest   int64 // StreamMessage.At of these messages; 0 if there is none
 	MaxAge, MaxBytes int64 // retention: see Settings
+
+	StoredOffsets int
 }
 
 // IsStream reports whether the queue is a stream.
@@ -55,6 +57,7 @@ func (q *Queue) Stream() (StreamInfo, bool) {
 	}
 	info := StreamInfo{ID: q.ID, First: s.first(), Last: max(s.last, s.first()), Next: s.next()}
 	info.MaxAge, info.MaxBytes = q.settings.MaxAge, q.settings.MaxBytes
+	info.StoredOffsets = s.offsets.count
 	if n := len(s.runs); n > 0 {
 		info.Oldest, info.Newest = s.runs[0].start, s.runs[n-1].end
 	}

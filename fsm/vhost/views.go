@@ -1,6 +1,8 @@
 package vhost
 
 import (
+	"cmp"
+
 	"warren/fsm/command"
 	"warren/fsm/queue"
 	"warren/fsm/topology"
@@ -62,6 +64,7 @@ type Totals struct {
 	Delayed                               int // messages that are not routed yet
 	Streams, StreamMessages               int // Streams is part of Queues; their messages are not Ready
 	StreamBytes                           uint64
+	OldestReady                           int64 // the earliest of QueueStats
 	queue.Counters
 }
 
@@ -191,6 +194,18 @@ func (s *QueueStats) Bytes() uint64 {
 	return s.ReadyBytes + s.UnackedBytes + s.ParkedBytes + s.DelayedBytes
 }
 
+// ReadyAge returns the age of the oldest ready message in whole seconds, or 0 if there is none. now
+// is in milliseconds since the Unix epoch.
+func (s *QueueStats) ReadyAge(now int64) int64 {
+	if s.OldestReady == 0 {
+		return 0
+	}
+	return max(now-s.OldestReady, 0) / 1000
+}
+
+// earliest returns the earlier of two times, of which 0 is none.
+func earliest(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+
 // Backlog returns the numbers without the messages of a stream, which wait for no consumer.
 func (s QueueStats) Backlog() QueueStats {
 	if s.IsStream {
@@ -282,6 +297,7 @@ func (t *Totals) Add(o Totals) {
 	t.Streams += o.Streams
 	t.StreamMessages += o.StreamMessages
 	t.StreamBytes += o.StreamBytes
+	t.OldestReady = earliest(t.OldestReady, o.OldestReady)
 	t.Counters.Add(&o.Counters)
 }
 
@@ -297,6 +313,7 @@ func (t *Totals) AddQueue(s *QueueStats) {
 	backlog := s.Backlog()
 	t.Ready += backlog.Ready
 	t.ReadyBytes += backlog.ReadyBytes
+	t.OldestReady = earliest(t.OldestReady, s.OldestReady)
 	t.Unacked += s.Unacked
 	t.UnackedBytes += s.UnackedBytes
 	t.Parked += s.Parked

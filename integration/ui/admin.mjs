@@ -5,6 +5,21 @@ import { readFileSync } from "node:fs";
 import { accessible, api, eventually, logIn, noFaults, nodes, open, shot, visit } from "./lib.mjs";
 import { browser, here, http, inQueue, page } from "./stage.mjs";
 
+// storedOffsets resets and deletes a stored offset.
+export async function storedOffsets() {
+  await api(http, "PUT", ["queues", "/", "log", "offsets", "billing"], { offset: 9 });
+  await visit(page, "streams/%2F/log/offsets", "log");
+  const row = page.getByRole("table", { name: "Stored offsets" }).getByRole("row").filter({ hasText: "billing" });
+  await row.getByRole("button", { name: "Reset offset billing" }).click();
+  await page.getByRole("dialog").getByLabel("Last processed offset").fill("first");
+  await page.getByRole("dialog").getByRole("button", { name: "Reset offset" }).click();
+  await row.getByText("-1", { exact: true }).waitFor();
+  await accessible(page, "stored offsets");
+  await row.getByRole("button", { name: "Delete offset billing" }).click();
+  await page.getByRole("dialog").getByRole("button", { name: "Delete offset" }).click();
+  await page.getByText("No stored offsets").waitFor();
+}
+
 // shovels moves messages with a shovel, makes it fail, repairs it and stops it.
 export async function shovels() {
   await visit(page, "admin/shovels", "Shovels");

@@ -21,6 +21,7 @@ export const pages = [
   ["streams", "Streams"],
   ["streams/%2F/log", "log", true],
   ["streams/%2F/log/messages", "log"],
+  ["streams/%2F/log/offsets", "log"],
   ["mqtt", "MQTT sessions"],
   ["mqtt/retained", "Retained messages"],
   ["route", "Route preview"],

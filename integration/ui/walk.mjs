@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { accessible, api, eventually, fits, noFaults, shot, visit } from "./lib.mjs";
-import { administer, byTags, closeConnection, logins, queueType, renameCluster, shovels, tabs } from "./admin.mjs";
+import { administer, byTags, closeConnection, logins, queueType, renameCluster, shovels, storedOffsets, tabs } from "./admin.mjs";
 import { alarms, drain, killLeader, killOwnNode, lagging } from "./faults.mjs";
 import { mqtt } from "./mqtt.mjs";
 import { pages } from "./pages.mjs";
@@ -375,6 +375,7 @@ for (const step of [
   keyboard,
   administer,
   shovels,
+  storedOffsets,
   logins,
   queueType,
   renameCluster,

@@ -747,6 +747,54 @@ paths:
         "401": {$ref: '#/components/responses/Unauthorized'}
         "404": {$ref: '#/components/responses/NotFound'}
         "503": {$ref: '#/components/responses/Unavailable'}
+  /queues/{vhost}/{queue}/offsets:
+    parameters: [{$ref: '#/components/parameters/vhost'}, {$ref: '#/components/parameters/queue'}]
+    get:
+      tags: [Queues]
+      operationId: getQueuesVhostQueueOffsets
+      summary: The stored offsets of a stream, with their lag
+      parameters: [{$ref: '#/components/parameters/columns'}, {$ref: '#/components/parameters/page'}, {$ref: '#/components/parameters/page_size'}, {$ref: '#/components/parameters/pagination'}, {$ref: '#/components/parameters/query_name'}, {$ref: '#/components/parameters/use_regex'}, {$ref: '#/components/parameters/sort'}, {$ref: '#/components/parameters/sort_reverse'}]
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {oneOf: [{type: array, items: {$ref: '#/components/schemas/StoredOffset'}}, {allOf: [{$ref: '#/components/schemas/Page'}, {properties: {items: {type: array, items: {$ref: '#/components/schemas/StoredOffset'}}}}]}]}}}}
+        "400": {$ref: '#/components/responses/BadRequest'}
+        "401": {$ref: '#/components/responses/Unauthorized'}
+        "404": {$ref: '#/components/responses/NotFound'}
+        "503": {$ref: '#/components/responses/Unavailable'}
+  /queues/{vhost}/{queue}/offsets/{name}:
+    parameters: [{$ref: '#/components/parameters/vhost'}, {$ref: '#/components/parameters/queue'}, {$ref: '#/components/parameters/name'}]
+    get:
+      tags: [Queues]
+      operationId: getQueuesVhostQueueOffsetsName
+      summary: One stored offset
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/StoredOffset'}}}}
+        "400": {$ref: '#/components/responses/BadRequest'}
+        "401": {$ref: '#/components/responses/Unauthorized'}
+        "404": {$ref: '#/components/responses/NotFound'}
+        "503": {$ref: '#/components/responses/Unavailable'}
+    put:
+      tags: [Queues]
+      operationId: putQueuesVhostQueueOffsetsName
+      summary: Creates or resets a stored offset
+      requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/OffsetReset'}}}}
+      responses:
+        "201": {description: Created}
+        "204": {description: Done}
+        "400": {$ref: '#/components/responses/BadRequest'}
+        "401": {$ref: '#/components/responses/Unauthorized'}
+        "404": {$ref: '#/components/responses/NotFound'}
+        "413": {$ref: '#/components/responses/TooLarge'}
+        "503": {$ref: '#/components/responses/Unavailable'}
+    delete:
+      tags: [Queues]
+      operationId: deleteQueuesVhostQueueOffsetsName
+      summary: Deletes a stored offset
+      responses:
+        "204": {description: Done}
+        "400": {$ref: '#/components/responses/BadRequest'}
+        "401": {$ref: '#/components/responses/Unauthorized'}
+        "404": {$ref: '#/components/responses/NotFound'}
+        "503": {$ref: '#/components/responses/Unavailable'}
   /queues/{vhost}/{queue}/get:
     parameters: [{$ref: '#/components/parameters/vhost'}, {$ref: '#/components/parameters/queue'}]
     post:
@@ -2324,7 +2372,7 @@ components:
     client: {in: path, name: client, required: true, description: 'id of an MQTT client', schema: {type: string}}
     channel: {in: path, name: channel, required: true, description: 'name of a channel', schema: {type: string}}
     policy: {in: path, name: policy, required: true, description: 'name of a policy', schema: {type: string}}
-    name: {in: path, name: name, required: true, description: 'name of a parameter', schema: {type: string}}
+    name: {in: path, name: name, required: true, description: 'name of a parameter or a stored offset', schema: {type: string}}
     component: {in: path, name: component, required: true, description: 'component of a parameter', schema: {type: string}}
     limit: {in: path, name: limit, required: true, description: 'name of a limit', schema: {type: string}}
     id: {in: path, name: id, required: true, description: 'id of a delayed message', schema: {type: string}}
@@ -3019,6 +3067,7 @@ components:
         idle_since: {type: string}
         memory: {type: integer}
         head_message_timestamp: {type: [integer, 'null']}
+        oldest_ready_age_seconds: {type: [integer, 'null'], description: Time since the oldest ready message entered the queue}
         message_stats: {$ref: '#/components/schemas/MessageStats'}
         messages: {type: integer}
         messages_ready: {type: integer}
@@ -3056,6 +3105,7 @@ components:
         next_offset: {type: integer, description: of the next message to be published}
         first_timestamp: {type: [integer, 'null'], description: 'when the oldest message was appended, in milliseconds since 1970'}
         last_timestamp: {type: [integer, 'null'], description: when the newest message was appended}
+        stored_offsets: {type: integer}
         size_bytes: {type: integer, description: 'of whole messages, as max_bytes counts them'}
         max_bytes: {type: [integer, 'null'], description: 'retention; null: no limit'}
         max_bytes_source: {enum: [argument, policy, operator_policy, null]}
@@ -3218,6 +3268,21 @@ components:
         done: {type: boolean}
         next: {type: [string, 'null']}
       additionalProperties: false
+    StoredOffset:
+      type: object
+      required: [name, offset, stored_at, offset_lag, lag_seconds, missed]
+      properties:
+        name: {type: string}
+        offset: {type: integer, description: Of the last processed message; -1 is before the first}
+        stored_at: {type: integer, description: Milliseconds since the Unix epoch}
+        offset_lag: {type: integer, description: Retained messages after the offset}
+        lag_seconds: {type: number, description: Age of the first of them}
+        missed: {type: integer, description: Messages after the offset that retention has removed}
+    OffsetReset:
+      type: object
+      required: [offset]
+      properties:
+        offset: {type: [integer, string], description: 'The last processed offset, first or next'}
     Delayed:
       type: object
       required: [id, vhost, exchange, routing_key, delay, due, due_at, bytes]

@@ -3,6 +3,7 @@ package metrics
 import (
 	"iter"
 	"slices"
+	"time"
 
 	"warren/fsm"
 )
@@ -61,6 +62,9 @@ var queueMetrics = []queueColumn{
 	{gauge, "queue_messages_bytes", "Size of the bodies of all messages", func(q *fsm.QueueStats) uint64 { return q.Bytes() }},
 	{gauge, "queue_messages_ready_bytes", "Size of the bodies of messages that wait", func(q *fsm.QueueStats) uint64 { return q.ReadyBytes }},
 	{gauge, "queue_messages_unacked_bytes", "Size of the bodies of messages delivered and not acknowledged", func(q *fsm.QueueStats) uint64 { return q.UnackedBytes }},
+	{gauge, "queue_oldest_ready_age_seconds", "Age of the oldest ready message, by the broker's clock; 0: there is none", func(q *fsm.QueueStats) uint64 {
+		return uint64(q.ReadyAge(time.Now().UnixMilli()))
+	}},
 	{gauge, "queue_messages_parked", "Messages kept aside because they exceeded their delivery limit or a limit on routing", func(q *fsm.QueueStats) uint64 { return uint64(q.Parked) }},
 }
 
@@ -107,6 +111,7 @@ func queueSums(s *scrape) {
 	q := s.Stats.Led().Queues
 	q.Ready, q.Unacked, q.Parked, q.Consumers = t.Ready, t.Unacked, t.Parked, t.Consumers
 	q.ReadyBytes, q.UnackedBytes, q.ParkedBytes = t.ReadyBytes, t.UnackedBytes, t.ParkedBytes
+	q.OldestReady = t.OldestReady
 	sum(s, slices.Concat(queueCoarse, queueConsumers, queueMetrics, queueDeliveries), &q)
 }
 

@@ -16,6 +16,7 @@ type streamRow struct {
 var streamColumns = []column[streamRow]{
 	{gauge, "stream_messages", "Messages that a stream retains", func(r *streamRow) uint64 { return r.Next - r.First }},
 	{gauge, "stream_size_bytes", "Size of a stream, as its retention counts it", func(r *streamRow) uint64 { return r.bytes }},
+	{gauge, "stream_stored_offsets", "Stored offsets of a stream", func(r *streamRow) uint64 { return uint64(r.StoredOffsets) }},
 	{gauge, "stream_first_offset", "Offset of the oldest message", func(r *streamRow) uint64 { return r.First }},
 	{gauge, "stream_next_offset", "Offset of the next message to be published", func(r *streamRow) uint64 { return r.Next }},
 	{gauge, "stream_first_timestamp_seconds", "When the oldest message was appended; 0: there is none", func(r *streamRow) uint64 { return uint64(r.Oldest / 1000) }},

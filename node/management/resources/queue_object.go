@@ -3,6 +3,7 @@ package resources
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"warren/fsm"
 	"warren/node/management/request"
@@ -107,6 +108,12 @@ var queueFields = []queueField{
 	{name: "messages_ram", live: true, of: func(*queueView) any { return 0 }},
 	{name: "message_bytes_ram", live: true, of: func(*queueView) any { return 0 }},
 	{name: "messages_parked", live: true, of: func(v *queueView) any { return v.Parked }},
+	{name: "oldest_ready_age_seconds", live: true, of: func(v *queueView) any {
+		if v.OldestReady == 0 {
+			return nil
+		}
+		return v.ReadyAge(time.Now().UnixMilli())
+	}},
 	{name: "messages_delayed", live: true, of: func(v *queueView) any { return v.Delayed }},
 	{name: "messages_dropped", live: true, of: func(v *queueView) any { return v.Dropped.Total() }},
 	{name: "messages_dropped_by_reason", live: true, of: func(v *queueView) any { return v.Dropped.Named() }},

@@ -1,6 +1,8 @@
 package resources
 
 import (
+	"cmp"
+	"math"
 	"net/http"
 	"strings"
 
@@ -91,6 +93,7 @@ var queueNumbers = map[string]func(fsm.QueueStats) int64{
 	"message_bytes_ready":          func(s fsm.QueueStats) int64 { return int64(s.ReadyBytes) },
 	"message_bytes_unacknowledged": func(s fsm.QueueStats) int64 { return int64(s.UnackedBytes) },
 	"stream.size_bytes":            func(s fsm.QueueStats) int64 { return int64(s.StreamBytes) },
+	"oldest_ready_age_seconds":     func(s fsm.QueueStats) int64 { return -cmp.Or(s.OldestReady, math.MaxInt64) }, // only its order matters
 	"consumers":                    func(s fsm.QueueStats) int64 { return int64(s.Consumers) },
 }
 

@@ -51,6 +51,6 @@ func (s *Resources) Routes() []request.Route {
 	h := handlers(s.call)
 	return slices.Concat(
 		vHostRoutes(h), limitRoutes(h), userRoutes(h), permissionRoutes(h), topicPermissionRoutes(h),
-		exchangeRoutes(h), queueRoutes(h), quorumRoutes(h), bindingRoutes(h),
+		exchangeRoutes(h), queueRoutes(h), offsetRoutes(h), quorumRoutes(h), bindingRoutes(h),
 		policyRoutes(h), parameterRoutes(h), shovelRoutes(h), definitionRoutes(h))
 }

@@ -20,6 +20,7 @@ func (c *call) streamObject(q *fsm.QueueInfo, lags map[uint64]request.Lag) objec
 	o := object{
 		"first_offset": nil, "last_offset": nil, "first_timestamp": nil, "last_timestamp": nil,
 		"next_offset": s.Next, "size_bytes": q.StreamBytes, "max_offset_lag": nil, "max_lag_seconds": nil,
+		"stored_offsets": s.StoredOffsets,
 	}
 	if lag, ok := lags[s.ID]; ok {
 		o["max_offset_lag"], o["max_lag_seconds"] = lag.Messages, lag.Seconds

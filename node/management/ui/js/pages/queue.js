@@ -5,7 +5,7 @@ import { bindingsOf } from "../bindings.js";
 import { chart, gauges, rates, spanChoice } from "../chart.js";
 import { consumerTable } from "../consumers.js";
 import { fill, h } from "../dom.js";
-import { bytes, plural, rate, short } from "../format.js";
+import { bytes, duration, plural, rate, short } from "../format.js";
 import { sure } from "../form.js";
 import { getPart } from "../get.js";
 import { browser } from "../browse.js";
@@ -101,6 +101,7 @@ function overview(context) {
       fill(
         numbers,
         tile("Ready", q.messages_ready, bytes(q.message_bytes_ready)),
+        tile("Oldest ready", readyAge(q), q.messages_ready ? "time in this queue" : "no ready messages"),
         tile("Unacknowledged", q.messages_unacknowledged, bytes(q.message_bytes_unacknowledged)),
         tile("Delayed", q.messages_delayed, "delayed retry"),
         tile("Parked", q.messages_parked, "over a delivery or routing limit"),
@@ -141,6 +142,8 @@ function overview(context) {
     more,
   );
 }
+
+export const readyAge = (q) => (q.oldest_ready_age_seconds === 0 ? "< 1 s" : duration(q.oldest_ready_age_seconds * 1000 || null));
 
 export const pick = (o, series) => Object.fromEntries(series.map((s) => [s.id, o[`${s.id}_details`]]));
 

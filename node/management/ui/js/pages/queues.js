@@ -10,6 +10,7 @@ import { session } from "../session.js";
 import { dataTable } from "../table.js";
 import { say } from "../toast.js";
 import { trend } from "../why.js";
+import { readyAge } from "./queue.js";
 
 export const perSecond = (name) => ({
   sort: `message_stats.${name}_details.rate`,
@@ -32,6 +33,7 @@ const queueColumns = [
   { id: "name", label: "Name", sort: "name", cell: marked, needs: ["consumers", "messages"] },
   vhostColumn,
   { id: "ready", label: "Ready", sort: "messages_ready", num: true, cell: (q) => count(q.messages_ready) },
+  { id: "age", label: "Oldest", sort: "oldest_ready_age_seconds", num: true, from: "l", title: "age of the oldest ready message", cell: readyAge },
   {
     id: "trend",
     label: "Trend",

@@ -7,6 +7,7 @@ import { chart, gauges, rates, spanChoice } from "../chart.js";
 import { consumerTable } from "../consumers.js";
 import { fill, h } from "../dom.js";
 import { bytes, duration, number, plural, rate, short } from "../format.js";
+import { storedOffsets } from "../offsets.js";
 import { ago, card, offset, tabs, tile, time, values } from "../parts.js";
 import { publisher } from "../publish.js";
 import { link } from "../router.js";
@@ -23,6 +24,7 @@ const traffic = [
 const pages = {
   "": ["Overview", overview],
   messages: ["Messages", (context) => browser(context, { stream: true })],
+  offsets: ["Stored offsets", storedOffsets],
   publish: ["Publish", publish],
   bindings: ["Bindings", (context) => bindingsOf(context, { vhost: context.params.vhost, name: context.params.name, kind: "queue" })],
 };

@@ -1,0 +1,104 @@
+package integration
+
+import (
+	"fmt"
+	"testing"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+)
+
+// TestShovelFromStream follows a shovel's stored offset through a leader kill, an edit, a reset, its
+// deletion and a new stream. Each message has its offset as its body.
+func TestShovelFromStream(t *testing.T) {
+	t.Parallel()
+	skipWithPeer(t)
+	const backlog, prefetch = 3000, 20
+	c := startCluster(t, 3)
+	leader := c.leader(t)
+	n := c.others(leader)[0]
+	ch := open(t, n)
+	declareEvents := func() {
+		_, err := ch.QueueDeclare("events", true, false, false, false, amqp.Table{"x-queue-type": "stream"})
+		must(t, err)
+	}
+	published := 0
+	add := func(count int) {
+		publishMany(t, open(t, n), "events", count, func(i int) amqp.Publishing { return amqp.Publishing{Body: fmt.Append(nil, published+i)} })
+		published += count
+	}
+	set := func(name, start, ackMode string) {
+		setShovel(t, n, name, map[string]any{
+			"src-uri": "amqp://", "src-queue": "events", "src-consumer-args": map[string]any{"x-stream-offset": start},
+			"dest-uri": "amqp://", "dest-queue": name, "prefetch-count": prefetch, "ack-mode": ackMode, "reconnect-delay": 0.1,
+		})
+	}
+	stored := func(name string) (int, error) {
+		var o struct{ Offset int }
+		err := n.Get("/api/queues/%2F/events/offsets/shovel:"+name, &o)
+		return o.Offset, err
+	}
+	awaitOffset := func(name string, least int) {
+		t.Helper()
+		eventually(t, "shovel "+name+" has stored its offset", func() error {
+			offset, err := stored(name)
+			if err == nil && offset < least {
+				err = fmt.Errorf("it is %d, want %d", offset, least)
+			}
+			return err
+		})
+	}
+	// wantMoved expects the messages from an offset to the end, in order, and at most a prefetch of
+	// duplicates.
+	wantMoved := func(name string, from int) {
+		t.Helper()
+		awaitOffset(name, published-1)
+		eventually(t, "the messages have arrived", func() error {
+			q, err := ch.QueueDeclarePassive(name, true, false, false, false, nil)
+			if err == nil && q.Messages < published-from {
+				err = fmt.Errorf("%d of %d", q.Messages, published-from)
+			}
+			return err
+		})
+		next, duplicates := from, prefetch
+		for _, a := range drainQueue(t, n, name) {
+			if int(a.seq) == next {
+				next++
+			} else if duplicates--; int(a.seq) > next || duplicates < 0 {
+				t.Fatalf("shovel %s moved message %d, want %d", name, a.seq, next)
+			}
+		}
+		if next != published {
+			t.Fatalf("shovel %s moved the messages up to %d of %d", name, next, published)
+		}
+	}
+
+	declareEvents()
+	add(backlog)
+	set("new", "next", "on-confirm") // it has moved nothing when the leader dies
+	awaitOffset("new", backlog-1)
+	set("all", "first", "on-confirm")
+	awaitOffset("all", 5*prefetch)
+	leader.kill(t)
+	add(10)
+	wantMoved("all", 0)
+	wantMoved("new", backlog)
+
+	set("all", "first", "on-publish")
+	n.ctl(t, "delete_shovel", "new")
+	awaitGone(t, n, "new")
+	add(10)
+	set("new", "1h", "on-confirm")
+	wantMoved("all", backlog+10)
+	wantMoved("new", backlog+10)
+
+	n.ctl(t, "reset_stream_offset", "events", "shovel:all", fmt.Sprint(published-6))
+	wantMoved("all", published-5)
+
+	_, err := ch.QueueDelete("events", false, false, false)
+	must(t, err)
+	awaitShovel(t, n, "new", "terminated")
+	declareEvents()
+	published = 0
+	add(10)
+	wantMoved("new", 0)
+}
