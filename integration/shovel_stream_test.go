@@ -2,13 +2,14 @@ package integration
 
 import (
 	"fmt"
+	"strconv"
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
 // TestShovelFromStream follows a shovel's stored offset through a leader kill, an edit, a reset, its
-// deletion and a new stream. Each message has its offset as its body.
+// deletion and a new stream. The bodies count the published messages.
 func TestShovelFromStream(t *testing.T) {
 	t.Parallel()
 	skipWithPeer(t)
@@ -32,43 +33,36 @@ func TestShovelFromStream(t *testing.T) {
 			"dest-uri": "amqp://", "dest-queue": name, "prefetch-count": prefetch, "ack-mode": ackMode, "reconnect-delay": 0.1,
 		})
 	}
-	stored := func(name string) (int, error) {
-		var o struct{ Offset int }
-		err := n.Get("/api/queues/%2F/events/offsets/shovel:"+name, &o)
-		return o.Offset, err
-	}
 	awaitOffset := func(name string, least int) {
 		t.Helper()
 		eventually(t, "shovel "+name+" has stored its offset", func() error {
-			offset, err := stored(name)
-			if err == nil && offset < least {
-				err = fmt.Errorf("it is %d, want %d", offset, least)
+			var o struct{ Offset int }
+			err := n.Get("/api/queues/%2F/events/offsets/shovel:"+name, &o)
+			if err == nil && o.Offset < least {
+				err = fmt.Errorf("it is %d, want %d", o.Offset, least)
 			}
 			return err
 		})
 	}
-	// wantMoved expects the messages from an offset to the end, in order, and at most a prefetch of
+	arrivals := make(map[string]<-chan amqp.Delivery)
+	for _, name := range []string{"all", "new"} {
+		declareDurable(t, ch, name)
+		var err error
+		arrivals[name], err = ch.Consume(name, "", true, false, false, false, nil)
+		must(t, err)
+	}
+	// wantMoved expects the messages from a number to the end, in order, and at most a prefetch of
 	// duplicates.
-	wantMoved := func(name string, from int) {
+	wantMoved := func(name string, next int) {
 		t.Helper()
-		awaitOffset(name, published-1)
-		eventually(t, "the messages have arrived", func() error {
-			q, err := ch.QueueDeclarePassive(name, true, false, false, false, nil)
-			if err == nil && q.Messages < published-from {
-				err = fmt.Errorf("%d of %d", q.Messages, published-from)
-			}
-			return err
-		})
-		next, duplicates := from, prefetch
-		for _, a := range drainQueue(t, n, name) {
-			if int(a.seq) == next {
+		for duplicates := 0; next < published; {
+			got, err := strconv.Atoi(string(receive(t, "a moved message", arrivals[name]).Body))
+			must(t, err)
+			if got == next {
 				next++
-			} else if duplicates--; int(a.seq) > next || duplicates < 0 {
-				t.Fatalf("shovel %s moved message %d, want %d", name, a.seq, next)
+			} else if duplicates++; got > next || duplicates > prefetch {
+				t.Fatalf("shovel %s moved message %d, want %d", name, got, next)
 			}
-		}
-		if next != published {
-			t.Fatalf("shovel %s moved the messages up to %d of %d", name, next, published)
 		}
 	}
 
@@ -91,6 +85,7 @@ func TestShovelFromStream(t *testing.T) {
 	wantMoved("all", backlog+10)
 	wantMoved("new", backlog+10)
 
+	awaitOffset("all", published-1)
 	n.ctl(t, "reset_stream_offset", "events", "shovel:all", fmt.Sprint(published-6))
 	wantMoved("all", published-5)
 
@@ -98,7 +93,6 @@ func TestShovelFromStream(t *testing.T) {
 	must(t, err)
 	awaitShovel(t, n, "new", "terminated")
 	declareEvents()
-	published = 0
 	add(10)
-	wantMoved("new", 0)
+	wantMoved("new", published-10)
 }
