@@ -78,6 +78,9 @@ func (c *connection) send(k *consumer, n *session.Notice, again bool) (awaits bo
 	if m.QoS = min(m.QoS, r.qos); n.Ordinal == 0 {
 		m.QoS = 0
 	}
+	if again && r.qos == 0 { // at most once: a lost node may have sent it
+		return false
+	}
 	if m.QoS == 2 && k.only != nil && n.Redelivered && !again {
 		// Another member of the shared subscription may have it. This one must not get it
 		// (MQTT-4.8.2-5).

@@ -368,17 +368,14 @@ func (c *connection) consume(s *subscription, queue string) *consumer {
 	return k
 }
 
+// newWindow returns the window of a consumer. Except for the client's QoS 1 queue, only its bytes and
+// the prefetch bound the deliveries. A limit on their number would let a QoS 0 publisher outrun any
+// subscriber, and give most of a burst to the first member of a shared subscription that raises it.
 func (c *connection) newWindow(tag string) session.Window {
-	switch tag {
-	case tagQoS0:
-		return c.s.NewWindow(0)
-	case tagQoS1:
-		return c.s.NewWindow(c.prefetch)
-	}
-	// With a small first window, the first member of a shared subscription to raise it would get the
-	// rest of a burst. The prefetch and the window's bytes bound the deliveries.
 	w := c.s.NewWindow(c.prefetch)
-	w.Limit = math.MaxUint64
+	if tag != tagQoS1 {
+		w.Limit = math.MaxUint64
+	}
 	return w
 }
 

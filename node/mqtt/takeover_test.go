@@ -69,6 +69,17 @@ func serving(t *testing.T, socket net.Conn, state connState) (c *connection, wan
 	}
 }
 
+// TestQoS0IsNotSentAgain covers a delivery that a lost node has not settled.
+func TestQoS0IsNotSentAgain(t *testing.T) {
+	c := testConnection(t)
+	c.most, c.consumers = 1000, []*consumer{{tag: tagQoS1}}
+	c.replace(nil, newSubscription("a", mqtt.Options{QoS: 1}, 0))
+	c.sendAgain(&command.Effect{Tag: tagQoS1, Ordinal: 1, Message: &command.Message{Key: []byte("a")}})
+	if c.out.buffered() != 0 || c.settles.from != 1 {
+		t.Errorf("%d bytes for the client, settled from %d", c.out.buffered(), c.settles.from)
+	}
+}
+
 // TestLastPackets checks that a connection handles the packets on their way before it ends.
 func TestLastPackets(t *testing.T) {
 	publish := (&mqtt.Publish{Topic: []byte("a"), Retain: true}).Append(nil, mqtt.V311)
