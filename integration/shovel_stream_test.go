@@ -3,6 +3,7 @@ package integration
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -68,6 +69,15 @@ func TestShovelFromStream(t *testing.T) {
 
 	declareEvents()
 	add(backlog)
+	_, err := ch.QueueDeclare("full", true, false, false, false, amqp.Table{"x-max-length": 5, "x-overflow": "reject-publish"})
+	must(t, err)
+	set("full", "first", "on-confirm")
+	awaitOffset("full", 4)
+	awaitShovel(t, n, "full", "terminated")
+	if got := n.ctl(t, "-s", "list_stream_offsets", "events", "offset"); strings.TrimSpace(got) != "4" {
+		t.Errorf("the destination has confirmed the offsets up to 4, and the shovel has stored %s", got)
+	}
+	n.ctl(t, "delete_shovel", "full")
 	set("new", "next", "on-confirm") // it has moved nothing when the leader dies
 	awaitOffset("new", backlog-1)
 	set("all", "first", "on-confirm")
@@ -89,7 +99,7 @@ func TestShovelFromStream(t *testing.T) {
 	n.ctl(t, "reset_stream_offset", "events", "shovel:all", fmt.Sprint(published-6))
 	wantMoved("all", published-5)
 
-	_, err := ch.QueueDelete("events", false, false, false)
+	_, err = ch.QueueDelete("events", false, false, false)
 	must(t, err)
 	awaitShovel(t, n, "new", "terminated")
 	declareEvents()

@@ -33,7 +33,7 @@ const queueColumns = [
   { id: "name", label: "Name", sort: "name", cell: marked, needs: ["consumers", "messages"] },
   vhostColumn,
   { id: "ready", label: "Ready", sort: "messages_ready", num: true, cell: (q) => count(q.messages_ready) },
-  { id: "age", label: "Oldest", sort: "oldest_ready_age_seconds", num: true, from: "l", title: "age of the oldest ready message", cell: readyAge },
+  { id: "age", label: "Oldest", sort: "oldest_ready_age_seconds", num: true, from: "m", title: "age of the oldest ready message", cell: readyAge },
   {
     id: "trend",
     label: "Trend",
