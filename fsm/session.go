@@ -274,7 +274,7 @@ func (m *Machine) endByOperator(c *command.SessionEnd) *command.Error {
 		s.recount()
 	}
 	if s.epoch != 0 {
-		to := command.Owner{Epoch: s.epoch, Channel: command.Channel{Conn: s.conn.number}}
+		to := s.owner()
 		m.shared.Effect(command.Effect{Kind: command.EffectSessionTaken, To: to, Tag: command.EndedByOperator})
 		m.closeHeld(m.epochOf(to), s.conn)
 	}

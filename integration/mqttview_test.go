@@ -1,6 +1,9 @@
 package integration
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -31,4 +34,25 @@ func TestMQTTOperator(t *testing.T) {
 	if out, err := c.node(1).tryCtl("show_mqtt_session", id); err == nil {
 		t.Errorf("the session has not ended:\n%s", out)
 	}
+}
+
+// TestMQTTOperatorInAlarm frees room while both alarms and a full vhost block all publishers.
+func TestMQTTOperatorInAlarm(t *testing.T) {
+	skipWithPeer(t)
+	settings := filepath.Join(t.TempDir(), "warren.conf")
+	must(t, os.WriteFile(settings, nil, 0o600))
+	n := startCluster(t, 1, "--config", settings).node(0)
+	must(t, mqtt.NewPatient(t, "sensor", n.MQTT).Retain("a", "kept"))
+	n.operate(t, "PUT", "/api/vhost-limits/%2F/max-message-bytes", fields{"value": 1})
+	must(t, reloadWith(n, settings, strings.NewReader("memory_high_watermark = 1MiB\ndisk_free_limit = 100TB\n")))
+	eventually(t, "an alarm", func() error {
+		if _, err := n.tryCtl("check_local_alarms"); err == nil {
+			return errors.New("there is none")
+		}
+		return nil
+	})
+	if out := n.ctl(t, "list_retained") + n.ctl(t, "delete_retained", "#"); !strings.Contains(out, "kept") || !strings.Contains(out, "Deleted 1 ") {
+		t.Errorf("list_retained and delete_retained print:\n%s", out)
+	}
+	n.ctl(t, "end_mqtt_session", "sensor")
 }

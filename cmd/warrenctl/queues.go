@@ -20,6 +20,7 @@ var listQueues = list{
 		col("effective_policy_definition"), col("pid", "leader"), col("owner_pid", "owner_pid_details.name"), col("exclusive"),
 		col("exclusive_consumer_tag"), col("single_active_consumer_tag"),
 		col("messages_ready"), col("messages_unacknowledged"), col("messages_parked"), col("messages_delayed"), col("messages"),
+		col("messages_dropped"), {name: "messages_dropped_by_reason", paths: []string{"messages_dropped_by_reason"}, document: true},
 		col("messages_persistent"), col("message_bytes_ready"), col("message_bytes_unacknowledged"), col("message_bytes_parked"),
 		col("message_bytes_delayed"), col("message_bytes"), col("message_bytes_persistent"),
 		col("consumers"), col("consumer_utilisation"), col("consumer_capacity"), col("head_message_timestamp"), col("idle_since"), col("memory"),

@@ -5,10 +5,10 @@ import { page } from "./stage.mjs";
 
 export async function mqtt() {
   const dialog = page.getByRole("dialog");
-  await page.getByRole("navigation", { name: "Pages", exact: true }).getByRole("link", { name: "MQTT" }).waitFor();
+  await page.getByRole("navigation", { name: "Pages", exact: true }).getByRole("link", { name: "MQTT", exact: true }).waitFor();
   await visit(page, "mqtt/retained", "Retained messages");
   await page.getByLabel("Topic filter").fill("rooms/+/hall");
-  await page.getByRole("button", { name: "Search" }).click();
+  await page.getByRole("button", { name: "Search", exact: true }).click();
   await page.getByRole("heading", { name: "1 message, 4 B" }).waitFor();
   await page.getByRole("button", { name: "rooms/1/hall", exact: true }).click();
   await dialog.getByText("warm").waitFor();
@@ -18,7 +18,7 @@ export async function mqtt() {
   await page.getByText("No retained messages").waitFor();
 
   await visit(page, "connections", "Connections");
-  await page.getByRole("link", { name: "sensor" }).click();
+  await page.getByRole("link", { name: "sensor", exact: true }).click();
   await page.getByRole("table", { name: "Subscriptions" }).getByText("orders/+").waitFor();
   await page.getByText("Keep-alive").waitFor();
   await accessible(page, "an MQTT client");

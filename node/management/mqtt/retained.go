@@ -37,8 +37,8 @@ func (c *call) newSearch() (s *search, err error) {
 		return nil, err
 	}
 	s = &search{call: c, filter: c.R.URL.Query().Get("filter")}
-	if s.filter != "" && (mqtt.IsShared([]byte(s.filter)) || mqtt.CheckFilter([]byte(s.filter)) != nil) {
-		return nil, request.BadRequest("%.80q is not a topic filter: + and # stand for whole levels, # is the last one, and $share is not allowed", s.filter)
+	if s.filter != "" && mqtt.CheckFilter([]byte(s.filter)) != nil {
+		return nil, request.BadRequest("%.80q is not a topic filter: + and # stand for whole levels, and # must be the last one", s.filter)
 	}
 	s.readable, err = c.topicsWith(access.Read)
 	return s, err

@@ -209,7 +209,7 @@ export function clientPage(context) {
     caption: "Subscriptions",
     columns: subscriptionColumns(vhost),
     choosable: false,
-    filter: "Filter subscriptions by topic filter",
+    filter: "Filter subscriptions by topic",
     one: "subscription",
     key: (s) => `${s.group} ${s.filter}`,
     load: (query, signal) => api.get([...path, "subscriptions"], query, signal).catch((e) => (e.status === 404 ? [] : Promise.reject(e))),

@@ -10,7 +10,7 @@ import { sure } from "../form.js";
 import { getPart } from "../get.js";
 import { browser } from "../browse.js";
 import { mover } from "../move.js";
-import { card, connectionLink, features, state, tabs, tile, values } from "../parts.js";
+import { card, connectionLink, drops, features, state, tabs, tile, values } from "../parts.js";
 import { publisher } from "../publish.js";
 import { go, link } from "../router.js";
 import { facts } from "../table.js";
@@ -123,6 +123,7 @@ function overview(context) {
           ["Leader", q.leader],
           ["Replicas", `${q.members.join(", ")}${q.online.length < q.members.length ? ` (answering: ${q.online.join(", ")})` : ""}`],
           ["Size of all messages", bytes(q.message_bytes)],
+          ["Dropped messages", drops(q.messages_dropped_by_reason).reasons || "none"],
           ["Policy", q.policy ?? "none"],
           ["Operator policy", q.operator_policy ?? "none"],
           q.exclusive ? ["Exclusive to", q.owner_pid_details ? connectionLink(q.owner_pid_details) : "a connection"] : null,
