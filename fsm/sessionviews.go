@@ -91,9 +91,6 @@ func (s *session) eachConsumer(f func(*queue.Consumer)) {
 	}
 }
 
-// sharedSuffix ends the name of a shared subscription's queue.
-const sharedSuffix = ":shared"
-
 func (s *session) describe(v *listing) SessionInfo {
 	info := SessionInfo{ID: s.id, VHost: s.vhost, Client: s.client, Expiry: s.expiry, Will: len(s.will) > 0}
 	info.Ends, _ = s.endsAt()
@@ -109,7 +106,7 @@ func (s *session) describe(v *listing) SessionInfo {
 	}
 	s.eachConsumer(func(c *queue.Consumer) {
 		q := c.Queue
-		if strings.HasSuffix(q.Spec.Name, sharedSuffix) {
+		if c.Spec.Shared {
 			info.Subscriptions++
 			return
 		}

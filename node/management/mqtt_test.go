@@ -33,7 +33,7 @@ func (a *api) mqttClient(id string, conn uint64) {
 	}{{"qos1", id + "qos1", "to.*", options}, {"1 0 $share/g/jobs/#", "g/jobs/#:shared", "jobs.#", nil}} {
 		queue := command.SubscriptionPrefix + s.queue
 		a.must(&command.QueueDeclare{VHost: "/", Conn: conn, Name: queue, Durable: true, AutoDelete: true})
-		a.must(&command.Consume{VHost: "/", Channel: command.Channel{Conn: conn, Number: 1}, Queue: queue, Tag: s.tag})
+		a.must(&command.Consume{VHost: "/", Channel: command.Channel{Conn: conn, Number: 1}, Queue: queue, Tag: s.tag, Subscriber: true, Shared: s.tag != "qos1"})
 		a.must(&command.Bind{Binding: command.Binding{VHost: "/", Conn: conn, Source: "amq.topic", Destination: queue, Key: s.key, Args: s.args}})
 	}
 }
