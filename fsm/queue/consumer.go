@@ -211,6 +211,7 @@ func (c *Consumer) DeliverOwn(m *command.Message, ttl int64, sink Sink) {
 	c.Delivered++
 	c.Limit = max(c.Limit, c.Delivered)
 	q.deliverUnacked(c, n, Handout{Message: m, Size: uint32(m.Size()), Expires: chunk.deadline(slot)}, sink)
+	c.wake() // it is no longer held back
 }
 
 // deliverUnacked delivers message n, which has just become unacknowledged.
