@@ -209,6 +209,7 @@ func (v *listing) addSession(s *session) {
 	v.clients.Add(s)
 	if s.epoch != 0 {
 		v.connected++
+		v.maxConnected = max(v.maxConnected, v.connected)
 	}
 }
 

@@ -53,7 +53,7 @@ func (m *Machine) MQTTStatistics(vhost string) (s MQTTStatistics) {
 		s.MQTTCounts = m.MQTTCounts(vhost)
 		messages, bytes := v.Stored()
 		s.Stored, s.StoredBytes = messages+s.Retained, bytes+s.RetainedBytes
-		s.MaxConnected, s.Expired, s.Dropped = max(v.maxConnected, v.connected), v.expired, v.Account.Rejected
+		s.MaxConnected, s.Expired, s.Dropped = v.maxConnected, v.expired, v.Account.Rejected+v.Account.Missed
 	}
 	return s
 }

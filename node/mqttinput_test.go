@@ -322,7 +322,11 @@ func TestSysStatistics(t *testing.T) {
 		"store/messages/bytes": "10", "publish/messages/received": "1", "publish/bytes/received": "5", "messages/received": "7",
 	})
 	publisher.publish("b", "m", true)
-	await(map[string]string{"retained messages/count": "2", "publish/messages/received": "2"})
+	publisher.send((&mqtt.Publish{Topic: []byte("a")}).Append(nil, mqtt.V5)) // QoS 0 for an absent client
+	await(map[string]string{"retained messages/count": "2", "publish/messages/received": "3", "publish/messages/dropped": "1"})
+	brief := mqtt.Connect{Client: []byte("brief"), Properties: mqtt.Properties(nil).AppendNumber(mqtt.SessionExpiry, 1)}
+	n.device(brief).disconnect()
+	await(map[string]string{"clients/expired": "1", "clients/maximum": "3"})
 	for _, topic := range []string{"bytes/received", "bytes/sent", "messages/sent", "publish/bytes/sent", "load/bytes/received/1min"} {
 		for got[topic] == "" || strings.Trim(got[topic], "0.") == "" {
 			m := d.receive()

@@ -56,6 +56,9 @@ func (q *Queue) CountDrops(why Drop, n int) {
 	}
 	q.Dropped[why] += uint64(n)
 	q.store.Dropped[why] += uint64(n)
+	if q.subscribers > 0 {
+		q.account.Missed += uint64(n)
+	}
 }
 
 // The limits on a backlog of QoS 0 while the vhost is short of room. Otherwise a few slow

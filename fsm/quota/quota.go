@@ -49,6 +49,7 @@ type Account struct {
 	// Metrics since the process began; they are not state.
 	Rejected  uint64 // messages that were rejected or dropped because they did not fit
 	Forgotten uint64 // deduplication values that were evicted to make room
+	Missed    uint64 // messages that queues of MQTT subscribers have dropped
 
 	wanted int64 // bytes of a rejected load, until there is room for it; not state either
 

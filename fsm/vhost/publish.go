@@ -43,7 +43,7 @@ func (v *VHost) Publish(epoch uint64, c *command.Publish, r *command.Result) {
 	v.Tight = v.Tight || v.Account.Tight()
 }
 
-// PublishTo carries out a publish with command.Publish.Consumer, and reports whether k, which may be
+// PublishTo carries out a publish with command.Publish.Consumer. It reports whether k, which may be
 // nil, got the message.
 func (v *VHost) PublishTo(k *queue.Consumer, c *command.Publish, sink queue.Sink) bool {
 	m := command.Message{Key: c.Key, Properties: c.Properties, Body: c.Body}

@@ -139,6 +139,7 @@ func (c *connection) dropped(why session.Count, topic []byte) {
 		c.log.Warn("message not sent to the client; further drops are only counted", "reason", why.String(), "topic", string(topic[:min(len(topic), maxShort)]))
 	}
 	c.channel.Count(why, 1)
+	c.flows[publishesDropped]++
 }
 
 // drops returns the counts of dropped, by reason.

@@ -107,8 +107,8 @@ func (c *connection) leave(will bool, to command.Receiver) {
 	if c.known {
 		c.known = false
 		cmd := &command.SessionClose{Conn: c.s.ID, Expiry: c.expiry, Will: will}
-		// Before it has opened, this node does not know what earlier connections were sent. A copy of a
-		// retained message must not return to the queue, whose limits could drop it.
+		// Before it has opened, this node does not know what earlier connections were sent. A copy
+		// of a retained message must not return to the queue, whose limits could drop it.
 		if c.opened && c.copies == 0 {
 			cmd.Unsent = c.channel.LastReceived() + 1
 		}

@@ -136,8 +136,8 @@ func (c *connection) appendList(dst []byte, m *mqtt.Publish, exact []byte) []byt
 const smallProperties = 512
 
 // isUnusual reports whether a message needs headerTopic although its key is exact. The header holds
-// a topic that AMQP truncates. It also shows that an MQTT client has published the message: so parse
-// escapes nothing, and AMQP consumers get it within their frame-max.
+// a topic that AMQP truncates. It also shows that an MQTT client has published the message: so
+// parse escapes nothing, and AMQP consumers get it within their frame-max.
 func isUnusual(m *mqtt.Publish) bool {
 	if len(m.Topic) > maxShort || len(m.Properties) > smallProperties || !isPrintable(m.Topic) {
 		return true

@@ -26,7 +26,7 @@ type published struct {
 }
 
 // publish is PUBLISH from the client. Some libraries ignore Receive Maximum, so only session.Flow
-// limits a burst: it stops reading until outcomes arrive. They need no further packet of the client.
+// limits a burst: it stops reading until outcomes arrive. They need no packet of the client.
 func (c *connection) publish(p mqtt.Packet) error {
 	var m mqtt.Publish
 	if err := m.Parse(p, c.version); err != nil {

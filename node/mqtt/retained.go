@@ -85,9 +85,9 @@ func (c *connection) wakeLater() {
 	}
 }
 
-// deliverRetained sends a message with QoS 0 itself. One with a higher QoS goes through the machine,
-// which remembers it until the client has acknowledged it. If the vhost has no room for that copy,
-// the client gets it with QoS 0 too.
+// deliverRetained sends a message with QoS 0 itself. For a higher QoS, the machine keeps a copy
+// until the client has acknowledged it. If the vhost has no room for the copy, the client gets the
+// message with QoS 0.
 func (c *connection) deliverRetained(r *retrieval, m *fsm.RetainedMessage) {
 	if r.to.QoS == 0 || wire.DeliveryMode(m.Message.Properties) != 2 {
 		c.writeRetained(r.to, m)

@@ -71,7 +71,7 @@ type vhostStatistics struct {
 	loads   [flows][len(loadMinutes)]float64 // per minute
 }
 
-// A sample has the values of all topics at one time. It never changes, and all subscribers share it.
+// A sample has the values of all topics at one time. It never changes: subscribers share it.
 type sample struct {
 	at     time.Time
 	values []statistic // always the same topics in the same order

@@ -17,7 +17,7 @@ type reporter struct {
 	reportingTimer        *time.Timer
 }
 
-// countTraffic adds the traffic since the last turn to that of the vhost.
+// countTraffic adds the traffic since the last turn to the vhost's totals.
 func (c *connection) countTraffic() {
 	if c.statistics == nil {
 		return
