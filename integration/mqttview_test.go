@@ -51,6 +51,16 @@ func TestMQTTOperatorInAlarm(t *testing.T) {
 		}
 		return nil
 	})
+	var metrics []byte
+	d := &described{t: t, node: n}
+	for _, path := range []string{"/metrics", "/metrics/per-object"} {
+		metrics = append(metrics, d.send("GET", path, nil, 200)...)
+	}
+	for _, want := range []string{`warren_mqtt_sessions{state="connected"} 1`, "warren_mqtt_retained_bytes 4", `warren_vhost_mqtt_retained_messages{vhost="/"} 1`} {
+		if !strings.Contains(string(metrics), want) {
+			t.Errorf("the metrics lack %s", want)
+		}
+	}
 	if out := n.ctl(t, "list_retained") + n.ctl(t, "delete_retained", "#"); !strings.Contains(out, "kept") || !strings.Contains(out, "Deleted 1 ") {
 		t.Errorf("list_retained and delete_retained print:\n%s", out)
 	}
