@@ -8,7 +8,7 @@ import (
 // dropHints explains each reason for which the queue of an MQTT client drops messages.
 var dropHints = map[string]string{
 	"offline_qos0":  "QoS 0 is not stored for absent clients; to store it, set the global parameter mqtt_offline_qos0 to 1",
-	"offline_limit": "the client is absent; raise max_mqtt_offline_messages and max_mqtt_offline_size, or set a policy with max-length",
+	"offline_limit": "the client is absent and its queue is full; raise max_mqtt_offline_messages and max_mqtt_offline_size, or set a policy with max-length",
 	"slow_client":   "the client reads QoS 0 too slowly; see max_mqtt_qos0_messages, max_mqtt_qos0_size and the vhost's limits",
 	"expired":       "messages expired before the client read them",
 	"maxlen":        "the queue is at the length limit of its policy",

@@ -71,7 +71,7 @@ func (n *Node) updateListeners() error {
 		}
 		err := l.Resume()
 		if slices.Contains(n.spare, l) && errors.Is(err, syscall.EADDRINUSE) {
-			n.doWithout(l.Addr(), err)
+			n.logPortInUse(l.Addr(), err)
 			return true
 		}
 		errs = append(errs, err)

@@ -56,15 +56,15 @@ func (n *Node) listenUnlessTaken(protocol, addr, usual string) (net.Listener, er
 		return l, err
 	}
 	if err != nil {
-		n.doWithout(addr, err)
+		n.logPortInUse(addr, err)
 		return nil, nil
 	}
 	n.spare = append(n.spare, n.pausable[len(n.pausable)-1])
 	return l, nil
 }
 
-func (n *Node) doWithout(addr any, err error) {
-	n.log.Warn("default port for MQTT in use, doing without", "addr", addr, "err", err)
+func (n *Node) logPortInUse(addr any, err error) {
+	n.log.Warn("default MQTT port in use; listener disabled", "addr", addr, "err", err)
 }
 
 // webMQTT is a port for MQTT over WebSockets. Pages of any host may connect, as with RabbitMQ.

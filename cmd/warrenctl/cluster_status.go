@@ -75,7 +75,7 @@ var listClusterEvents = list{
 	reverse: true,
 	banner:  func(o *options) { o.banner("Listing cluster events ...") },
 	columns: []column{
-		{name: "time", paths: []string{"timestamp"}, time: true}, col("severity"), col("kind"), col("node"), col("text"),
+		timeCol("time", "timestamp"), col("severity"), col("kind"), col("node"), col("text"),
 		{name: "seen_by", paths: []string{"seen_by"}, atoms: true}, col("term"), col("previous_leader"), col("duration_ms"), col("detail"),
 	},
 	defaults: []string{"time", "text", "seen_by"},

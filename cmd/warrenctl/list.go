@@ -31,6 +31,13 @@ func col(name string, paths ...string) column {
 	return column{name: name, paths: paths}
 }
 
+// timeCol returns a column of timestamps.
+func timeCol(name string, paths ...string) column {
+	c := col(name, paths...)
+	c.time = true
+	return c
+}
+
 // list is a command that prints a table.
 type list struct {
 	name, short string
@@ -57,7 +64,7 @@ func (l *list) names() []string { return columnNames(l.columns) }
 
 // long returns the help text of a command with columns.
 func (l *list) long(short string) string {
-	return short + ".\n\nColumns: " + strings.Join(l.names(), ", ") + ".\nWithout any: " + strings.Join(l.defaults, ", ") + "."
+	return short + ".\n\nColumns: " + strings.Join(l.names(), ", ") + ".\nDefault: " + strings.Join(l.defaults, ", ") + "."
 }
 
 func (o *options) listCommand(l list) *cobra.Command {

@@ -152,9 +152,9 @@ expires_at, payload_bytes, payload, payload_encoding; of a stream also offset, a
 	}
 	f.flags(cmd)
 	cmd.Flags().StringVar(&state, "state", "", "only those in these `STATES`: ready, unacknowledged, parked, delayed, separated by commas")
-	cmd.Flags().StringVar(&from, "from", "", "start at this `SEQUENCE`, from the end of another output, or at this offset of a stream")
+	cmd.Flags().StringVar(&from, "from", "", "resume at this `SEQUENCE`, as printed by an earlier browse; for a stream, an offset")
 	cmd.Flags().StringVar(&at, "time", "", "start a stream at this `TIME`, such as 2026-01-31T12:00:00Z, or 15m for 15 minutes ago")
-	cmd.Flags().BoolVar(&backward, "backward", false, "show the newer messages of a stream first")
+	cmd.Flags().BoolVar(&backward, "backward", false, "read a stream from newer to older messages")
 	cmd.Flags().IntVar(&count, "count", 50, "show at most `N` messages")
 	cmd.Flags().IntVar(&truncate, "truncate", 200, "`BYTES` of a payload to show")
 	return cmd
@@ -198,13 +198,13 @@ func (o *options) deleteMessageCommand() *cobra.Command {
 		o.banner("Deleting message %s of queue '%s' in vhost '%s' ...", args[1], args[0], o.vhost)
 		return o.explainMissing(o.remove(ctx, path("queues", o.vhost, args[0], "messages", args[1])), args[0])
 	})
-	cmd.Long = `Delete one message of a queue, unless it is unacknowledged. The message is not dead-lettered. ID is as
-in 'warrenctl browse'.`
+	cmd.Long = `Delete one message of a queue, unless it is unacknowledged. The message is not dead-lettered.
+'warrenctl browse' shows the ID.`
 	return cmd
 }
 
 func (o *options) retryMessageCommand() *cobra.Command {
-	cmd := o.command("retry_message QUEUE ID", "Retry one dead letter, parked or delayed message now", cobra.ExactArgs(2), func(ctx context.Context, args []string) error {
+	cmd := o.command("retry_message QUEUE ID", "Retry one dead-lettered, parked or delayed message now", cobra.ExactArgs(2), func(ctx context.Context, args []string) error {
 		o.banner("Retrying message %s of queue '%s' in vhost '%s' ...", args[1], args[0], o.vhost)
 		var answer struct{ Queue string }
 		if err := o.call(ctx, http.MethodPost, path("queues", o.vhost, args[0], "messages", args[1], "retry"), nil, nil, &answer); err != nil {
@@ -216,8 +216,8 @@ func (o *options) retryMessageCommand() *cobra.Command {
 		o.banner("The message is now in queue '%s'.", answer.Queue)
 		return nil
 	})
-	cmd.Long = `Return a dead letter to the queue where it died last, or make a parked or delayed message ready now.
-ID is as in 'warrenctl browse'.`
+	cmd.Long = `Return a dead letter to the queue where it last died, or make a parked or delayed message ready now.
+'warrenctl browse' shows the ID.`
 	return cmd
 }
 

@@ -18,12 +18,6 @@ func (o *options) mqttCommands() []*cobra.Command {
 	}
 }
 
-func timeCol(name string, paths ...string) column {
-	c := col(name, paths...)
-	c.time = true
-	return c
-}
-
 var sessionColumns = []column{
 	col("client_id"), col("vhost"), col("state"), col("subscriptions"), col("messages_queued"), col("bytes_queued"), col("inflight_out"),
 	col("messages_dropped"), {name: "messages_dropped_by_reason", paths: []string{"messages_dropped_by_reason"}, document: true},
@@ -177,7 +171,7 @@ func (o *options) countRetainedCommand() *cobra.Command {
 func (o *options) deleteRetainedCommand() *cobra.Command {
 	const short = "Delete the retained MQTT messages of a topic or a filter"
 	return o.command("delete_retained FILTER", short, cobra.ExactArgs(1), func(ctx context.Context, args []string) error {
-		o.banner("Deleting retained messages of %s in vhost %s ...", args[0], o.vhost)
+		o.banner("Deleting retained messages that match %s in vhost %s ...", args[0], o.vhost)
 		query := url.Values{"filter": {args[0]}}
 		deleted, kept, progress := 0, 0, o.progress()
 		for {

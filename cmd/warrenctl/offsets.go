@@ -2,15 +2,13 @@ package main
 
 import (
 	"context"
-	"strings"
 
 	"github.com/spf13/cobra"
 )
 
 var listStreamOffsets = list{
 	columns: []column{
-		col("name"), col("offset"), col("offset_lag"), col("lag_seconds"), col("missed"),
-		{name: "stored_at", paths: []string{"stored_at"}, time: true},
+		col("name"), col("offset"), col("offset_lag"), col("lag_seconds"), col("missed"), timeCol("stored_at"),
 	},
 	name: "list_stream_offsets", defaults: []string{"name", "offset", "offset_lag", "lag_seconds", "stored_at"},
 }
@@ -30,7 +28,7 @@ func (o *options) offsetCommands() []*cobra.Command {
 			}
 			return o.list(ctx, l, path("queues", o.vhost, args[0], "offsets"), columns)
 		})
-	list.Long = list.Short + ".\n\nColumns: " + strings.Join(l.names(), ", ") + ".\nWithout any: " + strings.Join(l.defaults, ", ") + "."
+	list.Long = l.long(list.Short)
 	reset := o.command("reset_stream_offset STREAM NAME OFFSET", "Set a stored offset of a stream", cobra.ExactArgs(3),
 		func(ctx context.Context, args []string) error {
 			o.banner("Setting stored offset '%s' of stream '%s' in vhost '%s' to %s ...", args[1], args[0], o.vhost, args[2])
@@ -39,7 +37,7 @@ func (o *options) offsetCommands() []*cobra.Command {
 		})
 	reset.Long = `Set a stored offset of a stream, and create it if it is missing.
 
-OFFSET is that of the last processed message: the reader resumes after it.
+OFFSET names the last processed message: the reader resumes after it.
 'first' replays the whole stream, and 'next' skips all messages so far.`
 	remove := o.command("delete_stream_offset STREAM NAME", "Delete a stored offset of a stream", cobra.ExactArgs(2),
 		func(ctx context.Context, args []string) error {

@@ -7,8 +7,7 @@ var listStreams = list{
 	banner: func(o *options) { o.banner("Listing streams in vhost %s ...", o.vhost) },
 	columns: []column{
 		col("name"), col("messages"), streamCol("first_offset"), streamCol("last_offset"), streamCol("size_bytes"),
-		{name: "first_timestamp", paths: []string{"stream.first_timestamp"}, time: true},
-		{name: "last_timestamp", paths: []string{"stream.last_timestamp"}, time: true},
+		timeCol("first_timestamp", "stream.first_timestamp"), timeCol("last_timestamp", "stream.last_timestamp"),
 		streamCol("max_bytes"), streamCol("max_bytes_source"), streamCol("max_age_seconds"), streamCol("max_age_source"),
 		col("policy"), col("operator_policy"), col("arguments"), col("publish_rate", "message_stats.publish_details.rate"),
 		col("consumers"), streamCol("max_offset_lag"), streamCol("max_lag_seconds"), streamCol("stored_offsets"), col("vhost"),
@@ -20,7 +19,7 @@ func streamCol(name string) column { return col(name, "stream."+name) }
 
 var listStreamConsumers = list{
 	name:   "list_stream_consumers",
-	short:  "List the consumers of streams on the nodes that answer, with their offsets and lag",
+	short:  "List the stream consumers of all reachable nodes, with their offsets and lag",
 	path:   func(vhost string) string { return path("consumers", vhost) },
 	banner: func(o *options) { o.banner("Listing stream consumers in vhost %s ...", o.vhost) },
 	only:   "next_offset",

@@ -13,7 +13,7 @@ const MaxOffsetName = 255
 // moves the offset back. A write whose condition does not hold is refused with ResourceLocked.
 type OffsetStore struct {
 	VHost, Stream, Name string
-	// Offset is that of the last processed message, so the reader resumes at Offset+1; -1 is before
+	// Offset names the last processed message, so the reader resumes at Offset+1; -1 is before
 	// the first message. The machine stores any value.
 	Offset int64
 

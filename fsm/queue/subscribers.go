@@ -13,7 +13,7 @@ import (
 // A Drop is why a queue drops a message without dead-lettering it.
 type Drop uint8
 
-// The reasons. Their order is that of snapshots.
+// The reasons. Snapshots depend on their order.
 const (
 	DropOfflineQoS0  Drop = iota // QoS 0, and all clients are away
 	DropOfflineLimit             // all clients are away, and the queue is at their limit

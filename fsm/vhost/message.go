@@ -36,7 +36,7 @@ func (v *VHost) actOnMessage(epoch uint64, c *command.MessageAction, r *command.
 	case state == queue.IsParked: // it joins the end of the queue, with a new delivery count and TTL
 		return v.moveOne(q, c, &command.Move{Parked: true, Most: 1, Target: c.Queue}, r)
 	case c.Target == "" || c.Target == c.Queue:
-		return refuseMessage(command.PreconditionFailed, c, "is ready already, and is no dead letter of another queue")
+		return refuseMessage(command.PreconditionFailed, c, "cannot be retried: it is already ready, and is not a dead letter from another queue")
 	}
 	if _, err := v.findQueue(epoch, 0, c.Target); err != nil {
 		return err
@@ -50,9 +50,9 @@ func (v *VHost) moveOne(q *queue.Queue, c *command.MessageAction, m *command.Mov
 	q.Visit(c.Sequence, v.Meter, w.step)
 	switch {
 	case w.r.Rejected:
-		return refuseMessage(command.PreconditionFailed, c, "stays: queue '"+m.Target+"' or the vhost is full")
+		return refuseMessage(command.PreconditionFailed, c, "was not retried: queue '"+m.Target+"' or the vhost is full")
 	case w.r.Messages == 0:
-		return refuseMessage(command.PreconditionFailed, c, "stays: queue '"+m.Target+"' holds a duplicate, or the message did not die there")
+		return refuseMessage(command.PreconditionFailed, c, "was not retried: queue '"+m.Target+"' holds a duplicate, or the message did not die there")
 	}
 	r.Name = m.Target
 	return nil

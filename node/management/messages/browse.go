@@ -163,7 +163,7 @@ func (a ages) fit(properties []byte) bool {
 // browseQuery reads which messages to return, and how.
 func (c *call) browseQuery() (*request.MessageQuery, *getRequest, error) {
 	v := c.R.URL.Query()
-	q := &request.MessageQuery{Queue: c.queueName(), Most: browseShown}
+	q := &request.MessageQuery{Queue: c.queueName()}
 	truncate := request.LooseInt(browseTruncate)
 	show := &getRequest{Encoding: "auto", Truncate: &truncate}
 	for _, name := range strings.FieldsFunc(v.Get("state"), func(r rune) bool { return r == ',' }) {
@@ -182,10 +182,8 @@ func (c *call) browseQuery() (*request.MessageQuery, *getRequest, error) {
 			return nil, nil, request.BadRequest("from must be the value of next in an earlier answer, not %q", s)
 		}
 	}
-	if s := v.Get("count"); s != "" {
-		if q.Most, err = strconv.Atoi(s); err != nil || q.Most < 1 || q.Most > browseMost {
-			return nil, nil, request.BadRequest("count must be a number from 1 to %d", browseMost)
-		}
+	if q.Most, err = c.Number("count", browseShown, 1, browseMost); err != nil {
+		return nil, nil, err
 	}
 	if s := v.Get("truncate"); s != "" {
 		bytes, err := strconv.Atoi(s)
@@ -255,7 +253,7 @@ func (b *filterBody) filter() (f command.Filter, err error) {
 		return f, request.BadRequest("message_id, correlation_id and text must be at most %d bytes long", request.MaxShortString)
 	}
 	if len(b.Headers) > filterHeaders {
-		return f, request.BadRequest("headers must be at most %d, not %d", filterHeaders, len(b.Headers))
+		return f, request.BadRequest("a filter may have at most %d headers, not %d", filterHeaders, len(b.Headers))
 	}
 	f.Headers, err = request.TableFromJSON(b.Headers)
 	return f, err

@@ -46,11 +46,9 @@ func (c *call) listDelayed() error {
 		name := c.ExchangeName()
 		exchange = &name
 	}
-	limit := delayedShown
-	if text := c.R.URL.Query().Get("limit"); text != "" {
-		if limit, err = strconv.Atoi(text); err != nil || limit < 1 || limit > delayedMost {
-			return request.BadRequest("limit must be a number from 1 to %d", delayedMost)
-		}
+	limit, err := c.Number("limit", delayedShown, 1, delayedMost)
+	if err != nil {
+		return err
 	}
 	if err := c.Long(); err != nil {
 		return err

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"cmp"
 	"net/http"
-	"strconv"
 	"unicode/utf8"
 
 	"warren/fsm"
@@ -68,19 +67,6 @@ func (c *call) topicsWith(right access.Right) (allows func(topic string) bool, e
 		need.Key = server.PermissionKey(topic)
 		return rules.Allows(&need)
 	}, nil
-}
-
-// number reads a query parameter from least to most.
-func (c *call) number(name string, otherwise, least, most int) (int, error) {
-	text := c.R.URL.Query().Get(name)
-	if text == "" {
-		return otherwise, nil
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil || n < least || n > most {
-		return 0, request.BadRequest("%s must be a number from %d to %d", name, least, most)
-	}
-	return n, nil
 }
 
 // messageObject describes a message with at most truncate bytes of its payload. It copies them,

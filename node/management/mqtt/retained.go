@@ -27,7 +27,7 @@ const (
 // A search finds the retained topics that match the query's filter and that the user may read.
 type search struct {
 	*call
-	filter   string // empty: all, also those that begin with $
+	filter   string // empty: all, even topics that begin with $
 	readable func(topic string) bool
 	err      error // why topics ended early
 }
@@ -61,7 +61,7 @@ func (s *search) topics(after string) iter.Seq[fsm.RetainedEntry] {
 			}
 			if seen++; seen%long == 0 {
 				if s.err = s.Long(); s.err == nil && s.R.Context().Err() != nil {
-					s.err = request.Unavailable("the search timed out: start the filter with a level that is no wildcard")
+					s.err = request.Unavailable("the search timed out: use a filter that does not begin with a wildcard")
 				}
 				if s.err != nil {
 					return
@@ -94,11 +94,11 @@ func (c *call) listRetained() error {
 	if err != nil {
 		return err
 	}
-	count, err := c.number("count", defaultCount, 1, maxCount)
+	count, err := c.Number("count", defaultCount, 1, maxCount)
 	if err != nil {
 		return err
 	}
-	truncate, err := c.number("truncate", defaultTruncate, 0, 1<<30)
+	truncate, err := c.Number("truncate", defaultTruncate, 0, 1<<30)
 	if err != nil {
 		return err
 	}

@@ -192,7 +192,7 @@ func (c *call) endSession() error {
 	}
 	will := c.R.URL.Query().Get("will")
 	if will != "publish" && will != "discard" && (will != "" || s.Will) {
-		return request.BadRequest("the will of client '%s' needs a decision: set will to publish or discard", s.Client)
+		return request.BadRequest("will must be publish or discard, and is required if client '%s' has a will", s.Client)
 	}
 	if _, err := c.Propose(&command.SessionEnd{VHost: s.VHost, Client: s.Client, Will: will == "publish"}); err != nil {
 		return err

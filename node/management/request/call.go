@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"strconv"
 	"time"
 	"unicode/utf8"
 
@@ -85,6 +86,19 @@ func (c *Call) Declared(existed bool) error {
 
 // Flag reads a query parameter that is "true" or "false".
 func (c *Call) Flag(name string) bool { return c.R.URL.Query().Get(name) == "true" }
+
+// Number reads a query parameter from low to high. It returns fallback if the parameter is missing.
+func (c *Call) Number(name string, fallback, low, high int) (int, error) {
+	text := c.R.URL.Query().Get(name)
+	if text == "" {
+		return fallback, nil
+	}
+	n, err := strconv.Atoi(text)
+	if err != nil || n < low || n > high {
+		return 0, BadRequest("%s must be a number from %d to %d", name, low, high)
+	}
+	return n, nil
+}
 
 // Propose puts a command in the log if the user may do what it does. It returns a refusal of the
 // state machine as an error.

@@ -156,7 +156,7 @@ export function browser(context, { stream = false } = {}) {
     shown = { page, running };
     const { messages, next } = page;
     const first = starts.length === 1;
-    const nothing = stream ? "The stream has no messages from this start on." : "The queue is empty.";
+    const nothing = stream ? "The stream has no messages from this position." : "The queue is empty.";
     const backward = start?.query().direction === "backward";
     const [back, on] = !stream ? ["Back", "Next"] : backward ? ["Newer", "Older"] : ["Older", "Newer"];
     const turns = [

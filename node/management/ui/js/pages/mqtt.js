@@ -285,7 +285,7 @@ export function retainedPage(context) {
     if (done) say(kept ? `${text} You may not write the topics of ${number(kept)} more.` : text, kept ? "bad" : "good");
     await Promise.all([turn(deleted > 1 ? [""] : starts, true), context.refresh()]);
   }
-  const consequence = "New subscribers no longer get it. Present subscribers are not told.";
+  const consequence = "New subscribers no longer get it. Current subscribers are not notified.";
   async function removeOne(topic) {
     if (await sure({ title: "Delete this retained message?", text: [topic, consequence], action: "Delete" })) await remove(topic);
   }
