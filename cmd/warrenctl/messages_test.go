@@ -27,7 +27,7 @@ There may be more: --from 2
 	f.expect(t, []string{"browse", "-q", "q", "--headers", "{"}, exitData, "", "Error: Could not parse JSON document: unexpected end of JSON input\n")
 	f.expect(t, []string{"browse", "-q", "q", "--text", ""}, exitUsage, "", "Error: --text must not be empty\n")
 	f.expect(t, []string{"browse", "-q", "q", "odd"}, exitUsage, "",
-		"Error: browse has no column odd. Columns: id, sequence, state, redelivered, delivery_count, exchange, routing_key, properties, expires_at, payload_bytes, payload, payload_encoding\n")
+		"Error: browse has no column odd. Columns: id, sequence, state, redelivered, delivery_count, exchange, routing_key, properties, expires_at, offset, appended_at, payload_bytes, payload, payload_encoding\n")
 }
 
 // TestBrowseStops interrupts a search during its second request.

@@ -232,7 +232,7 @@ func TestTags(t *testing.T) {
 	a.as("administrator", "PUT", "/api/queues/%2F/admins", `{}`, 401, "configure access to queue 'admins'") // an administrator has no permissions by that
 
 	a.as("stranger", "GET", "/api/overview?columns=object_totals,listeners", "", 200,
-		`{"object_totals":{"channels":0,"connections":0,"consumers":0,"exchanges":0,"queues":0}}`)
+		`{"object_totals":{"channels":0,"connections":0,"consumers":0,"exchanges":0,"queues":0,"streams":0}}`)
 	a.as("management", "GET", "/api/overview?columns=object_totals.queues,object_totals.connections,listeners", "", 200,
 		`{"object_totals":{"connections":1,"queues":2}}`)
 	a.as("monitoring", "GET", "/api/overview", "", 200, `"listeners":[{`)
