@@ -217,6 +217,26 @@ func TestTLS(t *testing.T) {
 	}
 }
 
+// A certificate logs in an MQTT client without a user name, unless the setting forbids it.
+func TestMQTTCertificateLogin(t *testing.T) {
+	t.Parallel()
+	for setting, want := range map[string]bool{"true": true, "false": false} {
+		a, addr := newAuthority(t), harness.FreeAddr()
+		startSecure(t, a, 1, "--mqtts-addr", addr, "--mqtt-allow-anonymous", "false", "--mqtt-cert-login", setting)
+		conn, err := tls.Dial("tcp", addr, &tls.Config{RootCAs: a.pool, Certificates: []tls.Certificate{a.issue(t, "client", "guest")}})
+		must(t, err)
+		must(t, conn.SetDeadline(time.Now().Add(patience)))
+		_, err = conn.Write([]byte("\x10\x0d\x00\x04MQTT\x04\x02\x00\x3c\x00\x01c")) // CONNECT
+		must(t, err)
+		connack := make([]byte, 4)
+		_, err = io.ReadFull(conn, connack)
+		must(t, errors.Join(err, conn.NetConn().Close()))
+		if got := connack[3] == 0; got != want {
+			t.Errorf("--mqtt-cert-login %s: return code %d", setting, connack[3])
+		}
+	}
+}
+
 func wantTLSFields(t *testing.T, c *cluster, n secureNode, conf *tls.Config) {
 	t.Helper()
 	if _, err := dialTLS(t, n, conf, &amqp.ExternalAuth{}); err != nil {

@@ -92,7 +92,7 @@ func Read(dir string, env Lookup) (Config, error) {
 	}
 	entries = slices.Concat(tlsVariables(env), entries, bitnami,
 		t.arguments("RABBITMQ_SERVER_ERL_ARGS"), t.arguments("RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS"), t.arguments("RABBITMQ_SERVER_START_ARGS"))
-	for _, e := range effective(entries) {
+	for _, e := range withPeerDefaults(effective(entries)) {
 		if err := t.key(e); err != nil {
 			return Config{}, fmt.Errorf("%s: %s: %w", e.origin, e, err)
 		}
@@ -232,7 +232,7 @@ var reference = regexp.MustCompile(`\$\([\w.]+\)`)
 func parseConf(name, text string) ([]entry, error) {
 	var all []entry
 	n := 0
-	for line := range strings.Lines(text) {
+	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
 		n++
 		line = strings.TrimSpace(line)
 		if line == "" || line[0] == '#' {
@@ -247,7 +247,7 @@ func parseConf(name, text string) ([]entry, error) {
 			if value, _, ok = strings.Cut(quoted, "'"); !ok {
 				return nil, fmt.Errorf("%s:%d: quotes do not match", name, n)
 			}
-		} else if comment := strings.Index(value, " #"); comment >= 0 {
+		} else if comment := strings.IndexByte(value, '#'); comment >= 0 {
 			value = strings.TrimSpace(value[:comment])
 		}
 		all = append(all, entry{strings.TrimSpace(key), value, fmt.Sprintf("%s:%d", name, n)})

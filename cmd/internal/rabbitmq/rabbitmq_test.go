@@ -40,6 +40,31 @@ func TestRead(t *testing.T) {
 		missing    map[string]string // keys by their effect
 	}{
 		"nothing": {want: map[string]string{}},
+		// RabbitMQ 4.2.5 reads the files of the next three cases in the same way.
+		"comments and a byte order mark": {
+			files: map[string]string{"rabbitmq.conf": "\ufeffheartbeat = 1\t# a\ndefault_pass = b#c"},
+			want:  map[string]string{"heartbeat": "1s", "default-pass": "b"},
+		},
+		"verify_peer requires a certificate": {
+			files: map[string]string{"rabbitmq.conf": "ssl_options.verify = verify_peer"},
+			want:  map[string]string{"tls-verify": "verify_peer", "tls-fail-if-no-peer-cert": "true", "mqtt-cert-login": "false"},
+		},
+		"verify_peer with an optional certificate": {
+			files: map[string]string{"rabbitmq.conf": `
+				ssl_options.fail_if_no_peer_cert = false
+				web_mqtt.ssl.fail_if_no_peer_cert = false
+				mqtt.ssl_cert_login = true
+				ssl_options.verify = verify_peer
+				web_mqtt.ssl.verify = verify_peer`},
+			want:     map[string]string{"tls-verify": "verify_peer", "tls-fail-if-no-peer-cert": "false", "mqtt-cert-login": "true"},
+			unneeded: []string{"web_mqtt.ssl.verify"},
+		},
+		"Bitnami's image does not require a certificate": {
+			env: map[string]string{"RABBITMQ_SECURE_PASSWORD": "yes", "RABBITMQ_SSL_VERIFY": "verify_peer"},
+			want: map[string]string{
+				"default-user": "user", "default-pass": "bitnami", "tls-verify": "verify_peer", "tls-fail-if-no-peer-cert": "false", "mqtt-cert-login": "false",
+			},
+		},
 		"rabbitmq.conf": {
 			files: map[string]string{"rabbitmq.conf": `
 				# limits
@@ -83,6 +108,7 @@ func TestRead(t *testing.T) {
 			want: map[string]string{
 				"amqp-addr": "127.0.0.1:5672", "amqps-addr": ":5671", "tls-ca": "/certs/ca.pem", "tls-cert": "/certs/cert.pem",
 				"tls-key": "/certs/key.pem", "tls-verify": "verify_peer", "tls-min-version": "1.2",
+				"tls-fail-if-no-peer-cert": "true", "mqtt-cert-login": "false",
 				"https-addr": ":15671", "http-addr": "10.0.0.1:8080", "auth-mechanisms": "EXTERNAL",
 			},
 		},
@@ -223,6 +249,7 @@ func TestRead(t *testing.T) {
 			},
 			want: map[string]string{
 				"tls-cert": "/c.pem", "tls-key": "/k.pem", "tls-ca": "/ca.pem", "tls-verify": "verify_peer",
+				"tls-fail-if-no-peer-cert": "true", "mqtt-cert-login": "false",
 				"amqps-addr": ":5671", "amqp-addr": "127.0.0.1:5672", "https-addr": ":15671", "http-addr": "127.0.0.1:15672",
 			},
 		},
@@ -291,7 +318,7 @@ func TestRead(t *testing.T) {
 				"default-prefetch": "250", "default-user-tags": "management", "tls-cert": "/c.pem", "tls-min-version": "1.3",
 				"https-addr": ":8443", "http-addr": "127.0.0.1:15672", "metrics-addr": ":9",
 			},
-			unneeded: []string{"kernel.net_ticktime", "tcp_listen_options.1", "tcp_listen_options.linger"},
+			unneeded: []string{"application kernel", "tcp_listen_options.1", "tcp_listen_options.linger"},
 		},
 		"rabbitmq-env.conf": {
 			files: map[string]string{"rabbitmq-env.conf": `# comment

@@ -86,11 +86,11 @@ var rules = []rule{
 	{key: "ssl_options.crl_check", same: "false", refuse: "revocation lists are not checked: delete the users of revoked certificates, and remove the key"},
 	{key: "ssl_options.cert, ssl_options.key.*, ssl_options.psk_identity", refuse: "certificates and keys are read from files: use certfile and keyfile"},
 	{key: "management.ssl.fail_if_no_peer_cert, web_mqtt.ssl.fail_if_no_peer_cert", same: "false",
-		refuse: "HTTPS ports do not ask for client certificates: require them in a reverse proxy"},
+		refuse: "HTTPS ports do not ask for client certificates, which verify_peer requires by default: use a reverse proxy, or set this key to false"},
 	{key: "trust_store.*", refuse: "there is no list of trusted client certificates: sign them with a CA in ssl_options.cacertfile"},
 	{key: "ssl_options.crl_sources.*, management.ssl.verify, management.ssl.cacertfile, management.ssl.depth, management.ssl.crl_check, " +
 		"web_mqtt.ssl.verify, web_mqtt.ssl.cacertfile, web_mqtt.ssl.depth, web_mqtt.ssl.crl_check", tunes: unused},
-	{key: "ssl_options, ssl_options.bypass_pem_cache, ssl_allow_poodle_attack, ssl_apps*, ssl.versions.*, ssl.session_*, " +
+	{key: "ssl_options, ssl_options.bypass_pem_cache, ssl_allow_poodle_attack, ssl_apps*, " +
 		sharedTLS("honor_*", "reuse_sessions", "secure_renegotiate", "client_renegotiation", "dh*", "log_*"), tunes: tlsLibrary},
 
 	{key: "auth_mechanisms.*", flag: "auth-mechanisms", apply: mechanism},
@@ -119,10 +119,11 @@ var rules = []rule{
 	{key: "management.http_log_dir", same: "none", effect: "there is no access log of HTTP requests"},
 	{key: "management.cors.max_age", tunes: unused},
 	{key: httpTuning("management.tcp.", "management.ssl.", "prometheus.tcp."), tunes: sockets},
-	{key: "management.rates_mode, management.sample_retention_policies.*, management.disable_stats, management.enable_queue_totals, " +
-		"management.db_cache_multiplier, management.delegate_count, management_agent.disable_metrics_collector, collect_statistics*", tunes: statistics},
 	{key: "management_agent.filter_aggregated_queue_metrics_pattern, prometheus.filter_aggregated_queue_metrics_pattern",
 		effect: "sums of metrics include all queues"},
+	{key: "management.rates_mode, management.sample_retention_policies.*, management.disable_stats, management.enable_queue_totals, " +
+		"management.db_cache_multiplier, management.management_db_cache_multiplier, management.delegate_count, management.process_stats_gc_timeout, " +
+		"management.stats_event_max_backlog, management_agent.*, collect_statistics*, track_auth_attempt_source", tunes: statistics},
 
 	{key: "prometheus.tcp.port", flag: "metrics-addr", apply: port("metrics-addr")},
 	{key: "prometheus.tcp.ip", flag: "metrics-addr", apply: host("metrics-addr", metricsPort)},
@@ -164,13 +165,13 @@ var rules = []rule{
 	{key: "vhost_max", same: "infinity", refuse: "the limit is a global parameter: remove the key, and run rabbitmqctl set_global_parameter max_vhosts N"},
 	{key: "cluster_queue_limit, cluster_exchange_limit, runtime_parameters.limits.*", same: "infinity",
 		refuse: "limits apply to each vhost: use default_limits.vhosts.ID.max_queues, or see docs/limits.md"},
-	{key: "session_max_per_connection, link_max_per_session", effect: noAMQP10},
+	{key: "session_max_per_connection, link_max_per_session, amqp1_0.*", effect: noAMQP10},
 
 	{key: "default_queue_type", flag: "default-queue-type", convert: queueType},
 	{key: "queue_types.*, exchange_types.local_random.enabled, deprecated_features.permit.transient_nonexcl_queues, deprecated_features.permit.global_qos",
 		same: "true", refuse: "this feature cannot be disabled: remove the key"},
 	{key: "quorum_queue.property_equivalence.relaxed_checks_on_redeclaration", same: "false",
-		refuse: "a redeclaration may say classic for quorum, but its flags and arguments must match: remove the key"},
+		effect: "a redeclaration may say classic for quorum, but gets 406 if its flags or arguments differ"},
 	{key: "message_interceptors.outgoing.timestamp.enabled", same: "false", effect: noAMQP10},
 	{key: "message_interceptors.*, mqtt.message_interceptors.*", refuse: "the broker adds no headers to messages: let publishers set them, and remove the key"},
 	{key: "product.name, product.version, server_properties.*", refuse: "the server properties of connection.start are fixed: remove the key"},
@@ -178,7 +179,8 @@ var rules = []rule{
 	{key: "event_exchange.vhost", refuse: "each vhost gets its own events: remove the key, and set the global parameter event_exchange_vhost to get all in one"},
 	{key: "event_exchange.protocol", same: "amqp_0_9_1", refuse: "events are AMQP 0-9-1 messages: remove the key"},
 	{key: "trace_vhosts.*, tracing.*", effect: "tracing is not configured by files: use rabbitmqctl trace_on"},
-	{key: "shovel.shovels.*, shovel.defaults.*", refuse: "there are no static shovels: declare them as parameters in load_definitions"},
+	{key: "shovel.shovels.*", refuse: "there are no static shovels: declare them as parameters in load_definitions"},
+	{key: "shovel.defaults.*", tunes: unused},
 	{key: "shovel.topology.predeclared", same: "false", refuse: "shovels declare their queues: set src-predeclared and dest-predeclared on each shovel"},
 	{key: "shovel.operating_mode", same: "standard", refuse: "shovels always run: delete those that must not, and remove the key"},
 
@@ -193,7 +195,7 @@ var rules = []rule{
 	{key: "log.console", same: "true", effect: onlyStderr},
 	{key: "log.file, log.syslog, log.journald", same: "false", effect: onlyStderr},
 	{key: "log.exchange, log.exchange.enabled", same: "false", refuse: "the log is not published to amq.rabbitmq.log: read standard error, or consume amq.rabbitmq.event"},
-	{key: "log.*, log_levels*, lager.*, syslog.*, sasl.*", tunes: logging},
+	{key: "log.*, log_level*", tunes: logging},
 
 	{key: "cluster_name", flag: "cluster-name"},
 	{key: backendKey, same: "classic_config classic config rabbit_peer_discovery_classic_config dns rabbit_peer_discovery_dns " + k8sBackends,
@@ -205,17 +207,17 @@ var rules = []rule{
 	{key: "cluster_formation.node_cleanup.only_log_warning", same: "true", effect: "lost nodes are not removed: use rabbitmqctl forget_cluster_node"},
 	{key: "prevent_startup_if_node_was_reset", same: "false", refuse: "a node without data always starts as a new node: remove the key"},
 	{key: "argument -proto_dist", same: "inet_tcp inet6_tcp", refuse: "Erlang's TLS does not protect Warren's cluster port: remove it, and set WARREN_CLUSTER_TLS=true"},
-	{key: "cluster_formation.*, cluster_partition_handling*, cluster_keepalive_interval, net_ticktime, distribution.*, aws.*", tunes: membership},
+	{key: "cluster_formation.*, cluster_partition_handling*, autoheal_*, cluster_keepalive_interval, net_ticktime, distribution.*, aws.*", tunes: membership},
 	{key: "queue_master_locator, queue_leader_locator, quorum_queue.initial_cluster_size, quorum_cluster_size, mirroring_*, mqtt.durable_queue_type, " +
 		"quorum_queue.continuous_membership_reconciliation.*, management.restrictions.quorum_queue_replica_operations.disabled", tunes: placement},
 	{key: "queue_index_*, classic_queue.default_version, classic_queue_*, lazy_queue_*, quorum_queue.compute_checksums, quorum_queue.commands_soft_limit, " +
-		"quorum_commands_soft_limit, raft.*, ra.*, aten.*, osiris.*, msg_store_*, message_store_shutdown_timeout, fhc_*, backing_queue_module, mnesia*, " +
-		"metadata_store.*, stream.replication.*, stream.data_dir, stream.read_ahead, stream_messages_soft_limit, dead_letter_worker_*, " +
+		"quorum_commands_soft_limit, raft.*, quorum_tick_interval, stream_tick_interval, msg_store_*, message_store_shutdown_timeout, fhc_*, backing_queue_module, mnesia*, " +
+		"metadata_store.*, stream.replication.*, stream.data_dir, stream.read_ahead, stream_read_ahead, stream_messages_soft_limit, dead_letter_worker_*, " +
 		"definitions.hashing.algorithm, mqtt.retained_message_store_dets_sync_interval, vm_memory_high_watermark_paging_ratio", tunes: storage},
 	{key: "vm_memory_calculation_strategy, memory_monitor_interval, disk_monitor_*, delegate_count, default_worker_pool_size, hipe_compile, erlang.K, " +
 		"background_gc_*, socket_writer.gc_threshold, writer_gc_threshold, credit_flow_default_credit, channel_operation_timeout, channel_tick_interval, " +
-		"vhost_restart_strategy, sysmon_handler.*, credentials_obfuscation.*, kernel.*, os_mon.*, shovel.local.max_credit, " +
-		"deprecated_features.permit.*, argument *", tunes: runtime},
+		"vhost_restart_strategy, sysmon_handler.*, credentials_obfuscation*, shovel.local.max_credit, tracking_execution_timeout, " +
+		"vhost_process_reconciliation_*, forced_feature_flags_on_init*, deprecated_features.permit.*, argument *, application *", tunes: runtime},
 
 	{key: "mqtt.listeners.tcp, mqtt.listeners.tcp.*", flag: "mqtt-addr", apply: listener("mqtt-addr", mqttPort)},
 	{key: "mqtt.listeners.ssl, mqtt.listeners.ssl.*", flag: "mqtts-addr", apply: listener("mqtts-addr", mqttsPort)},
@@ -236,7 +238,7 @@ var rules = []rule{
 	{key: "mqtt.ssl_cert_client_id_from", refuse: "client ids are not checked against certificates: restrict each user with topic permissions, and remove the key"},
 	{key: "mqtt.max_packet_size_authenticated", same: "16777216", refuse: "one limit applies to all protocols: use max_message_size"},
 	{key: "web_mqtt.ws_opts.max_frame_size", same: "infinity", refuse: "one limit applies to all protocols: use max_message_size"},
-	{key: "mqtt.max_packet_size_unauthenticated", refuse: "CONNECT has a fixed limit of 576 KiB: remove the key"},
+	{key: "mqtt.max_packet_size_unauthenticated", same: "65536", refuse: "CONNECT has a fixed limit of 576 KiB: remove the key"},
 	{key: "mqtt.mailbox_soft_limit", same: "200", refuse: "the backlog of QoS 0 has its own limits, see docs/mqtt.md: remove the key"},
 	{key: "mqtt.ssl_cert_login_san_type, mqtt.ssl_cert_login_san_index", tunes: unused},
 	{key: "web_mqtt.tcp.listener", flag: "web-mqtt-addr", apply: listener("web-mqtt-addr", webMQTTPort)},
@@ -250,9 +252,9 @@ var rules = []rule{
 	{key: "mqtt.tcp_listen_options*, mqtt.num_*, web_mqtt.num_*, web_mqtt.tcp.backlog, web_mqtt.ssl.backlog, web_mqtt.cowboy_opts.*, " +
 		"web_mqtt.ws_opts.compress, web_mqtt.ws_opts.idle_timeout, web_mqtt.use_file_handle_cache", tunes: sockets},
 
-	{key: "stomp.*, web_stomp.*, plugin rabbitmq_stomp, plugin rabbitmq_web_stomp*", effect: noSTOMP},
+	{key: "stomp.*, web_stomp*, plugin rabbitmq_stomp, plugin rabbitmq_web_stomp*", effect: noSTOMP},
 	{key: "stream.*, plugin rabbitmq_stream*", effect: noStreams},
-	{key: "federation.*, plugin rabbitmq_federation*", effect: noFederation},
+	{key: "federation*, exchange_federation.*, queue_federation.*, plugin rabbitmq_federation*", effect: noFederation},
 	{key: "plugin rabbitmq_auth_backend_*", effect: noBackends},
 	{key: "plugin rabbitmq_peer_discovery_*", effect: noDiscovery},
 	{key: "plugin *", effect: noPlugin},

@@ -46,11 +46,13 @@ func TestRules(t *testing.T) {
 
 func TestRefused(t *testing.T) {
 	for conf, want := range map[string]string{
-		"hartbeat = 1":                 "hartbeat: " + unknownKey,
-		"mqtt.unheard_of = 1":          unknownKey,
-		"management.unheard_of = 1":    unknownKey,
-		"auth_backends.1.authn = ldap": "auth_backends.1.authn = ldap: " + onlyOwn,
-		"ssl_options.crl_check = peer": "revocation",
+		"hartbeat = 1":                        "hartbeat: " + unknownKey,
+		"mqtt.unheard_of = 1":                 unknownKey,
+		"management.unheard_of = 1":           unknownKey,
+		"auth_backends.1.authn = ldap":        "auth_backends.1.authn = ldap: " + onlyOwn,
+		"management.ssl.verify = verify_peer": "do not ask for client certificates",
+		"web_mqtt.ssl.verify = verify_peer":   "do not ask for client certificates",
+		"ssl_options.crl_check = peer":        "revocation",
 		"management.listener.ssl_opts.fail_if_no_peer_cert = true\nmanagement.listener.ssl = true": "do not ask for client certificates",
 		"management.ssl.certfile = a\nssl_options.certfile = b":                                    "management.ssl.certfile: " + oneTLS,
 		"management.ssl.versions.1 = tlsv1.3":                                                      oneTLS,
@@ -126,6 +128,27 @@ func TestGeneratedConfigurationsStart(t *testing.T) {
 		if _, err := read(t, map[string]string{"rabbitmq.conf": conf}, map[string]string{"RABBITMQ_NODENAME": "rabbit@mq-0"}); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+// These keys are from OpenStack's operator, from compose files, and from RabbitMQ's own defaults.
+func TestHarmlessKeysStart(t *testing.T) {
+	_, err := read(t, map[string]string{
+		"rabbitmq.conf": `
+			quorum_queue.property_equivalence.relaxed_checks_on_redeclaration = true
+			mqtt.max_packet_size_unauthenticated = 65536
+			amqp1_0.default_vhost = /`,
+		"advanced.config": `[
+			{ssl, [{protocol_version, ['tlsv1.2']}]},
+			{client, [{verify, verify_peer}]},
+			{prometheus, [{collectors, [default]}]},
+			{rabbit, [{log_level, error}, {autoheal_state_transition_timeout, 60000}, {track_auth_attempt_source, false}]},
+			{rabbitmq_management, [{stats_event_max_backlog, 250}, {cors_max_age, 1800}]},
+			{rabbitmq_management_agent, [{rates_mode, basic}]},
+			{rabbitmq_shovel, [{defaults, [{prefetch_count, 1000}]}]}].`,
+	}, nil)
+	if err != nil {
+		t.Error(err)
 	}
 }
 

@@ -24,6 +24,11 @@ func parseTerms(name, text string) ([]entry, error) {
 		if len(app.items) != 2 {
 			continue
 		}
+		// Other applications are Erlang's libraries. Shovels connect with amqp_client.
+		if text := app.items[0].text; !strings.HasPrefix(text, "rabbit") && text != "amqp_client" {
+			all = append(all, entry{key: "application " + text, origin: name})
+			continue
+		}
 		for _, pair := range app.items[1].items {
 			if len(pair.items) == 2 {
 				all = append(all, flatten(app.items[0].text, pair.items[0].text, pair.items[1], name)...)
@@ -114,7 +119,9 @@ func flatten(app, key string, value term, origin string) []entry {
 var confName = strings.NewReplacer(
 	".tcp_config.cowboy_opts.", ".tcp.", ".ssl_config.cowboy_opts.", ".ssl.", ".listener.cowboy_opts.", ".listener.",
 	".tcp_config.", ".tcp.", ".ssl_config.", ".ssl.", "formation.peer_discovery_k8s.", "formation.k8s.", "formation.peer_discovery_dns.", "formation.dns.",
-	"definitions.local_path", "definitions.local.path", ".cors_allow_origins", ".cors.allow_origins", "permit_deprecated_features.", "deprecated_features.permit.",
+	"definitions.local_path", "definitions.local.path", ".cors_allow_origins", ".cors.allow_origins",
+	".cors_max_age", ".cors.max_age", ".content_security_policy", ".csp.policy", ".max_http_body_size", ".http.max_body_size",
+	"permit_deprecated_features.", "deprecated_features.permit.",
 )
 
 // String returns a term as a value of rabbitmq.conf. A tuple is an IPv4 address, an encrypted value,

@@ -14,6 +14,27 @@ var tlsFamilies = []string{"ssl_options.", "management.ssl.", "web_mqtt.ssl."}
 
 type tlsOption struct{ family, flag string }
 
+// withPeerDefaults adds the defaults that verify_peer has in RabbitMQ, where they differ from
+// Warren's. Since Erlang 26, a client needs a certificate unless a key says otherwise.
+func withPeerDefaults(entries []entry) []entry {
+	for _, e := range entries {
+		family, ok := strings.CutSuffix(e.key, "verify")
+		if !ok || e.value != "verify_peer" || !slices.Contains(tlsFamilies, family) {
+			continue
+		}
+		add := func(key, value string) {
+			if !slices.ContainsFunc(entries, func(given entry) bool { return given.key == key }) {
+				entries = append(entries, entry{key, value, e.origin})
+			}
+		}
+		add(family+"fail_if_no_peer_cert", "true")
+		if family == "ssl_options." {
+			add("mqtt.ssl_cert_login", "false")
+		}
+	}
+	return entries
+}
+
 // keepTLS saves an option for finishTLS.
 func keepTLS(flag string) func(*translation, string, entry) error {
 	return func(t *translation, _ string, e entry) error {

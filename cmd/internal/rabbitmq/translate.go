@@ -400,6 +400,9 @@ func (t *translation) variables() error {
 // the listener without TLS is closed. Bitnami's image keeps it.
 func tlsVariables(env Lookup) []entry {
 	var all []entry
+	if verify, _ := env("RABBITMQ_SSL_VERIFY"); verify != "" && isBitnami(env) {
+		all = append(all, entry{"ssl_options.fail_if_no_peer_cert", "false", "default of Bitnami's image"})
+	}
 	add := func(variable, key string) {
 		if value, _ := env(variable); value != "" {
 			if strings.HasSuffix(key, "peer_cert") {
