@@ -90,6 +90,7 @@ var docSetup = map[string]string{
 		curl -fsS -u guest:guest -X PUT http://localhost:15672/api/exchanges/%2F/orders-x -d '{"type":"topic","durable":true}'
 		curl -fsS -u guest:guest -X POST http://localhost:15672/api/bindings/%2F/e/orders-x/q/orders-eu -d '{"routing_key":"orders.#"}'`,
 	"security.md": "warrenctl add_user web <<<secret",
+	"streams.md":  `curl -fsS -u guest:guest -X PUT http://localhost:15672/api/queues/%2F/events -d '{"durable":true,"arguments":{"x-queue-type":"stream"}}'`,
 }
 
 // TestDocs runs the commands of the documents in their order, and wants the output that they show.
