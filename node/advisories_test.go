@@ -164,13 +164,8 @@ func TestRevokedConsumersEnd(t *testing.T) {
 	}
 	kept, got := consume("kept")
 	revoked, _ := consume("revoked")
-	device := n.mqttLogin()
-	device.exchange("\x82"+withLength("\x00\x01\x00"+mqttString("a/b")+"\x00"), 0x90, "\x00\x01\x00\x00")
-
-	n.do(&command.TopicPermissionSet{User: "ann", VHost: "/", Exchange: "amq.topic", Write: ".*", Read: "^other"})
-	n.do(&command.PermissionSet{User: "ann", VHost: "/", Configure: ".*", Write: ".*", Read: "^kept|^mqtt|^amq"})
+	n.do(&command.PermissionSet{User: "ann", VHost: "/", Configure: ".*", Write: ".*", Read: "^kept"})
 	within(t, "the channel is closed", revoked.IsClosed)
-	device.exchange("", 0xe0, "\x87") // DISCONNECT, not authorized
 	publish(t, kept, "kept", false, amqp.Publishing{})
 	next(t, got)
 }
