@@ -22,6 +22,7 @@ type listing struct {
 	sessions    map[string]*session  // by client
 	clients     sorted.Set[*session] // the same, by age
 	connected   int                  // sessions whose clients are connected
+	wills       retainedWills
 
 	// Statistics since this replica has had the vhost; they are not state.
 	maxConnected, expired int

@@ -66,6 +66,9 @@ func (m *Machine) advanceClose(j *vhost.Job, e *epoch, c *connection) bool {
 	switch j.Kind {
 	case vhost.DetachSessions:
 		c.failed = nil
+		if c.session != nil {
+			c.session.nodeLost = true
+		}
 		m.release(e, c)
 		return true
 	case vhost.DeleteExclusive:

@@ -25,6 +25,7 @@ type session struct {
 	expiry        uint64      // see command.SessionOpen
 	will          []byte
 	willDelay     uint64
+	nodeLost      bool   // the client is away because its node was lost
 	progress      []byte // see command.SessionSave
 	left          int64  // lease time at which the client left, if it is away
 	leftAt        int64  // the machine's time then, for operators
@@ -122,8 +123,8 @@ func (m *Machine) openSession(e *epoch, c *command.SessionOpen, r *command.Resul
 		v.addSession(s)
 		conn.session = s
 	}
-	s.expiry, s.will, s.willDelay = c.Expiry, c.Will, c.WillDelay
-	s.recount()
+	s.expiry, s.willDelay, s.nodeLost = c.Expiry, c.WillDelay, false
+	m.setWill(s, c.Will)
 	return nil
 }
 
@@ -161,8 +162,7 @@ func (m *Machine) closeSession(e *epoch, c *command.SessionClose) {
 			s.expiry = c.Expiry
 		}
 		if !c.Will {
-			s.will = nil
-			s.recount()
+			m.setWill(s, nil)
 		}
 		for _, number := range sorted.Keys(conn.channels) {
 			if c.Unsent != 0 {
@@ -207,6 +207,7 @@ func (s *session) Compare(o *session) int { return cmp.Compare(s.id, o.id) }
 func (v *listing) addSession(s *session) {
 	v.sessions[s.client] = s
 	v.clients.Add(s)
+	v.wills.add(s.will, 1)
 	if s.epoch != 0 {
 		v.connected++
 		v.maxConnected = max(v.maxConnected, v.connected)
@@ -220,8 +221,8 @@ func (m *callbacks) DropSessions(vhost string) bool {
 			return false
 		}
 		s, _ := sorted.First(v.clients.All())
-		s.will, s.expiry = nil, 0
-		s.recount()
+		s.expiry = 0
+		(*Machine)(m).setWill(s, nil)
 		if s.epoch != 0 {
 			(*Machine)(m).closeHeld(m.epochOf(command.Owner{Epoch: s.epoch}), s.conn)
 		} else {
@@ -271,8 +272,7 @@ func (m *Machine) endByOperator(c *command.SessionEnd) *command.Error {
 		return command.Refuse(command.NotFound, "no session of client '%s' in vhost '%s'", c.Client, c.VHost)
 	}
 	if !c.Will {
-		s.will = nil
-		s.recount()
+		m.setWill(s, nil)
 	}
 	if s.epoch != 0 {
 		to := s.owner()
@@ -310,19 +310,6 @@ func (m *callbacks) EndSession(of command.Owner) {
 			s.await()
 		}
 	}
-}
-
-// publishWill publishes the will of a client that is away, if it has one.
-func (m *Machine) publishWill(s *session) {
-	if len(s.will) == 0 {
-		return
-	}
-	var will command.Publish
-	if command.Decode(s.will, &will) == nil { // openSession has checked it
-		m.vhosts[s.vhost].PublishWill(&will)
-	}
-	s.will = nil
-	s.recount()
 }
 
 // sessionDue publishes the will of a client that is away, or ends its session. It postpones both while

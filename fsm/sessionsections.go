@@ -36,6 +36,7 @@ func writeSessions(m *Machine, w *encoding.Writer) {
 		w.Uint(uint64(s.notBefore))
 		w.Constant(s.progress)
 		w.Uint(uint64(s.leftAt))
+		w.Flags(s.nodeLost)
 	})
 }
 
@@ -55,6 +56,7 @@ func readSessions(l *loader, r *encoding.Reader) {
 		conn := r.Uint()
 		s.expiry, s.will, s.willDelay, s.left = r.Uint(), r.Bytes(), r.Uint(), int64(r.Bounded(1<<62))
 		s.notBefore, s.progress, s.leftAt = int64(r.Bounded(1<<62)), r.Bytes(), int64(r.Bounded(1<<62))
+		s.nodeLost = r.Flags(1) != 0
 		if r.Err() != nil {
 			return
 		}
@@ -114,9 +116,21 @@ func (m *Machine) checkSessions() error {
 		}
 	})
 	for _, name := range sorted.Keys(m.vhosts) {
-		connected := 0
+		connected, wills := 0, make(map[willKey]int)
 		for s := range m.vhosts[name].clients.All() {
 			connected += int(min(s.epoch, 1))
+			if key, ok := keyOfWill(s.will); ok {
+				wills[key]++
+			}
+		}
+		counts := m.vhosts[name].wills.counts
+		wrong := len(counts) != len(wills)
+		for s := range m.vhosts[name].clients.All() {
+			key, _ := keyOfWill(s.will)
+			wrong = wrong || counts[key] != wills[key]
+		}
+		if wrong {
+			err = fmt.Errorf("vhost %q miscounts its retained wills", name)
 		}
 		if counted := m.vhosts[name].connected; counted != connected {
 			err = fmt.Errorf("vhost %q counts %d of %d connected clients", name, counted, connected)
