@@ -174,9 +174,11 @@ func (c *connection) match(k *consumer, r *received, m *mqtt.Publish) bool {
 		}
 	} else {
 		c.matching(r.topic, func(s *subscription) {
-			if s.NoLocal && r.client == c.client {
+			switch {
+			case r.retained && s.name != r.filter: // each new subscription gets its own copy
+			case s.NoLocal && r.client == c.client:
 				excluded = true
-			} else {
+			default:
 				take(s)
 			}
 		})

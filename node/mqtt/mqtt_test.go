@@ -428,7 +428,7 @@ func TestRetainedByClusterTime(t *testing.T) {
 	c := newConnection(s, Settings{State: new(limitsState)}.withDefaults())
 	c.channel = s.OnlyChannel()
 	s.BeginTurn()
-	cmd := c.queueRetained(&fsm.RetainedMessage{Topic: "t", Expires: 6000, Message: &command.Message{Properties: []byte{0, 0}}})
+	cmd := c.queueRetained(&subscription{name: "#"}, &fsm.RetainedMessage{Topic: "t", Expires: 6000, Message: &command.Message{Properties: []byte{0, 0}}})
 	if p, err := wire.ParseProperties(cmd.Properties); err != nil || p.Expiration != "5000" {
 		t.Errorf("expiration %q, %v; want 5000", p.Expiration, err)
 	}

@@ -19,6 +19,7 @@ const (
 	headerQoS           = command.HeaderQoS       // only 2: the delivery mode tells 0 and 1
 	headerRetain        = "x-mqtt-retain"         // as published
 	headerRetained      = "x-mqtt-retained"       // sequence of a message for a new subscription
+	headerFilter        = "x-mqtt-filter"         // of that subscription
 	headerClient        = "x-mqtt-client-id"      // of the publisher, if it has a subscription with No Local
 	headerPayloadFormat = "x-mqtt-payload-format" // 0: bytes, 1: text
 	headerContentType   = "x-mqtt-content-type"   // if it is too long for AMQP
@@ -169,6 +170,7 @@ type received struct {
 	exact      bool   // headers tell the topic
 	subscribed bool   // a subscription matches; see match
 	sequence   uint64 // then; see fsm.RetainedMessage
+	filter     string // then: of the subscription
 	client     string // publisher; see headerClient
 	properties mqtt.Properties
 }
@@ -241,6 +243,8 @@ func (c *connection) parse(m *command.Message, expires int64) received {
 		case headerRetained:
 			n, ok := wire.Int(f.Value)
 			r.retained, r.sequence = known && ok, uint64(n)
+		case headerFilter:
+			r.filter = text
 		case headerClient:
 			if known {
 				r.client = text

@@ -89,6 +89,9 @@ func (c *connection) wakeLater() {
 // until the client has acknowledged it. If the vhost has no room for the copy, the client gets the
 // message with QoS 0.
 func (c *connection) deliverRetained(r *retrieval, m *fsm.RetainedMessage) {
+	if r.to.NoLocal && c.parse(m.Message, 0).client == c.client {
+		return
+	}
 	if r.to.QoS == 0 || wire.DeliveryMode(m.Message.Properties) != 2 {
 		c.writeRetained(r.to, m)
 		return
@@ -98,7 +101,7 @@ func (c *connection) deliverRetained(r *retrieval, m *fsm.RetainedMessage) {
 	c.flow.Spend(size)
 	c.s.AddCopies(size)
 	c.copies++
-	c.call(c.queueRetained(m), func(result *command.Result) {
+	c.call(c.queueRetained(r.to, m), func(result *command.Result) {
 		r.pending--
 		c.s.AddCopies(-size)
 		c.copies--
@@ -155,12 +158,14 @@ func (c *connection) sendPostponed() {
 }
 
 // queueRetained returns the command that delivers a retained message through the session.
-func (c *connection) queueRetained(m *fsm.RetainedMessage) *command.Publish {
+func (c *connection) queueRetained(to *subscription, m *fsm.RetainedMessage) *command.Publish {
 	p, err := wire.ParseProperties(m.Message.Properties)
 	if err != nil {
 		p = wire.Properties{} // the machine accepts no such message
 	}
-	headers := wire.Table{{Name: headerTopic, Value: m.Topic}, {Name: headerRetained, Value: int64(m.Sequence)}}
+	headers := wire.Table{
+		{Name: headerTopic, Value: m.Topic}, {Name: headerRetained, Value: int64(m.Sequence)}, {Name: headerFilter, Value: to.name},
+	}
 	for _, f := range p.Headers {
 		if f.Name != headerTopic && f.Name != command.HeaderBCC {
 			headers = append(headers, f)

@@ -1,0 +1,50 @@
+package node
+
+import (
+	"slices"
+	"testing"
+
+	"warren/protocol/mqtt"
+)
+
+// subscribeWith subscribes with options and a subscription identifier.
+func (d *device) subscribeWith(filter string, o mqtt.Options, identifier uint32) {
+	d.t.Helper()
+	m := mqtt.Subscribe{
+		ID: 1, Filters: []mqtt.Subscription{{Filter: []byte(filter), Options: o}},
+		Properties: mqtt.Properties(nil).AppendNumber(mqtt.SubscriptionIdentifier, identifier),
+	}
+	d.send(m.Append(nil, d.version))
+	d.expect(mqtt.SUBACK)
+}
+
+// TestMQTTRetainedIsForOneSubscription has overlapping filters. Clients that dispatch by identifier
+// would otherwise run the handlers of older subscriptions again.
+func TestMQTTRetainedIsForOneSubscription(t *testing.T) {
+	d := newTarget(t).device(mqtt.Connect{})
+	d.publish("light/hall", "on", true)
+	for i, filter := range []string{"light/#", "light/+", "light/hall"} {
+		want := uint32(i + 1)
+		d.subscribeWith(filter, mqtt.Options{QoS: uint8(2 - i)}, want)
+		var got []uint32
+		for v := range d.receive().Properties.All() {
+			got = append(got, v.Number)
+		}
+		if !slices.Equal(got, []uint32{want}) {
+			t.Errorf("%s: got identifiers %v, want %d", filter, got, want)
+		}
+	}
+}
+
+// TestMQTTNoLocalRetained checks that a bridge does not get its own, perhaps stale, state back.
+func TestMQTTNoLocalRetained(t *testing.T) {
+	n := newTarget(t)
+	bridge := n.device(mqtt.Connect{})
+	bridge.subscribeWith("unused", mqtt.Options{NoLocal: true}, 1)
+	bridge.publish("state/a", "own", true)
+	n.device(mqtt.Connect{}).publish("state/b", "other", true)
+	for qos := range uint8(2) {
+		bridge.subscribeWith("state/#", mqtt.Options{QoS: qos, NoLocal: true}, 1)
+		bridge.wantTopics("state/b")
+	}
+}
