@@ -80,16 +80,27 @@ func (c *connection) closeStream(k *consumer) {
 	}
 }
 
+// streamTurn is how long one turn reads streams. The connection's frames and the vhost's other
+// sessions wait meanwhile. Tests shorten it.
+var streamTurn = time.Millisecond
+
 // deliverStreams sends messages to the consumers of streams, in turn, as far as the client has room
-// for them.
+// for them. After streamTurn, the next consumer continues in the next turn.
 func (c *connection) deliverStreams() {
+	if len(c.streams) == 0 {
+		return
+	}
+	deadline := time.Now().Add(streamTurn)
 	for range len(c.streams) {
 		if c.out.full() || c.state != stateRunning || len(c.streams) == 0 {
 			return
 		}
 		c.nextStream = (c.nextStream + 1) % len(c.streams)
 		k := c.streams[c.nextStream]
-		k.stream.ch.deliverStream(k)
+		if late := k.stream.ch.deliverStream(k, deadline); late {
+			c.s.Wake()
+			return
+		}
 	}
 }
 
@@ -122,19 +133,24 @@ func (k *consumer) countStream() {
 	}
 }
 
-// deliverStream sends what the consumer accepts and the client has room for. If the stream cannot be
-// read, the consumer is cancelled.
-func (ch *channel) deliverStream(k *consumer) {
-	for s := k.stream; s.credit > 0 && !ch.c.out.full(); s.credit-- {
-		m, err := s.reader.Next()
+// deliverStream sends what the consumer accepts and the client has room for. It stops after a read
+// that ends past the deadline, and reports that. If the stream cannot be read, the consumer is
+// cancelled.
+func (ch *channel) deliverStream(k *consumer, deadline time.Time) (late bool) {
+	for s := k.stream; s.credit > 0 && !ch.c.out.full() && !late; {
+		m, read, err := s.reader.Next()
 		if err != nil {
 			ch.c.log.Error("cancel consumer: cannot read stream", "queue", k.queue, "tag", k.tag, "err", err)
 			ch.expel(k.tag)
-			return
+			return false
 		}
-		if m == nil {
-			return
+		if m == nil && !read {
+			return false
 		}
+		if late = read && !time.Now().Before(deadline); m == nil {
+			continue
+		}
+		s.credit--
 		s.delivered++
 		ch.Count(session.CountDelivered, 1)
 		ch.Count(session.CountDeliveredStream, 1)
@@ -143,6 +159,7 @@ func (ch *channel) deliverStream(k *consumer) {
 		ch.c.withOffset = wire.AppendWithHeader(ch.c.withOffset[:0], m.Message.Properties, streams.OffsetArgument, int64(m.Offset))
 		ch.sendContent(k.queue, m.Message, false, ch.c.withOffset)
 	}
+	return late
 }
 
 // streamed reports whether the delivery came from a stream.

@@ -239,3 +239,29 @@ func TestStreamRestored(t *testing.T) {
 		other.bye()
 	})
 }
+
+// A consumer that has more to read than fits in a turn lets the others of its connection continue.
+func TestStreamTurnsAreBounded(t *testing.T) {
+	defer func(d time.Duration) { streamTurn = d }(streamTurn)
+	streamTurn = 0 // the bubble's clock does not advance during a read
+	inBubble(t, func(t *testing.T, k *cluster) {
+		p := k.connect().login().open(1)
+		var tag uint64
+		for _, name := range []string{"a", "b"} {
+			p.declareStream(1, name)
+			p.publishNumbers(1, name, 0, 199)
+			p.consumeStream(1, name, 100, "first")
+			tag = p.fromStream(1, 0, 99)
+		}
+		p.send(1, &protocol.BasicAck{DeliveryTag: tag, Multiple: true})
+		var order string
+		for range 200 {
+			order += receive[*protocol.BasicDeliver](p, 1).ConsumerTag
+			p.content(1)
+		}
+		if strings.Count(order, "ab") < 2 {
+			t.Errorf("one consumer read all its runs in one turn: %s", order)
+		}
+		p.bye()
+	})
+}

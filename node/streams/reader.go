@@ -25,7 +25,6 @@ type Reader struct {
 	reading bool         // from disk
 	read    chan part    // has room: there is one read at a time
 	closed  atomic.Bool
-	empty   int // reads in a row that found no message that the consumer wants
 	failed  int // reads in a row
 }
 
@@ -37,9 +36,6 @@ type part struct {
 }
 
 const (
-	// mostEmpty is how many reads without a wanted message happen before the caller may do
-	// something else.
-	mostEmpty = 16
 	// logOverhead is about how many bytes more than its body and properties a message has in the log.
 	logOverhead = 64
 	// mostFailed is how many reads may fail: retention can remove what is about to be read.
@@ -78,20 +74,22 @@ func (r *Reader) grown() {
 	}
 }
 
-// Next returns the next message, or nil if there is none now. It fails if the stream cannot be read.
-func (r *Reader) Next() (*fsm.StreamMessage, error) {
-	for len(r.held) == 0 {
-		if ok, err := r.fill(); !ok {
-			return nil, err
+// Next returns the next message, or nil. It reads at most one run, because a filter may skip any
+// number of messages, and reports whether it did. If there is neither a message nor a read, the
+// caller waits for wake. Next fails if the stream cannot be read.
+func (r *Reader) Next() (m *fsm.StreamMessage, read bool, err error) {
+	if len(r.held) == 0 {
+		if read, err = r.fill(); len(r.held) == 0 {
+			return nil, read, err
 		}
 	}
-	m := &r.held[0]
+	m = &r.held[0]
 	if r.held = r.held[1:]; len(r.held) == 0 {
 		r.held = nil // the empty slice would keep all messages of the part
 		r.bytes.Store(0)
 	}
 	r.updatePosition()
-	return m, nil
+	return m, read, nil
 }
 
 // Held returns the bytes of the messages that the reader has read ahead.
@@ -134,7 +132,7 @@ func (r *Reader) fill() (bool, error) {
 		r.read <- p
 		r.wake()
 	}()
-	return false, nil
+	return true, nil
 }
 
 func (r *Reader) readPart(at *fsm.StreamPart) (p part) {
@@ -150,7 +148,7 @@ func sizeOf(messages []fsm.StreamMessage) (bytes int) {
 	return bytes
 }
 
-// take holds what was read. It returns false if the caller has to wait.
+// take holds what was read. Its results are those of fill.
 func (r *Reader) take(p part) (bool, error) {
 	if p.err != nil {
 		r.failed++
@@ -162,13 +160,5 @@ func (r *Reader) take(p part) (bool, error) {
 	r.failed = 0
 	r.held, r.next.From = p.messages, p.next
 	r.updatePosition()
-	if len(p.messages) > 0 {
-		r.empty = 0
-		return true, nil
-	}
-	if r.empty++; r.empty%mostEmpty == 0 {
-		r.wake()
-		return false, nil
-	}
 	return true, nil
 }
