@@ -228,7 +228,7 @@ func (b broker) StreamPositions(ctx context.Context, q status.PositionQuery) map
 }
 
 // SlowestReaders implements metrics.Node.
-func (b broker) SlowestReaders() []status.SlowestReader { return b.streams.Slowest() }
+func (b broker) SlowestReaders() []status.SlowestReader { return b.streams.SampleSlowest(time.Now()) }
 
 // NodeStats returns the present numbers of each node, by node id.
 func (b broker) NodeStats(ctx context.Context) map[string]status.Node {

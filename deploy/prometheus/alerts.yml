@@ -115,9 +115,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} messages exceeded their delivery limit or a limit on routing, and are parked"
-      # A replay lags too, but its lag shrinks.
+      # A replay lags too, but its lag shrinks. The first part finds a stalled consumer during a
+      # larger replay; the second, a consumer that keeps reconnecting at the same offset.
       - alert: WarrenStreamConsumerFallsBehind
-        expr: warren_stream_consumer_max_lag_seconds > 300 and deriv(rabbitmq_stream_consumer_max_offset_lag[5m]) >= 0
+        expr: >-
+          warren_stream_consumer_stalled_lag_seconds > 300 or
+          (warren_stream_consumer_max_lag_seconds > 300 and deriv(rabbitmq_stream_consumer_max_offset_lag[5m]) >= 0)
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -44,3 +44,16 @@ tests:
           - exp_labels: {severity: warning, instance: stalled}
             exp_annotations:
               summary: "A stream consumer on stalled is more than 5 minutes behind and not catching up: see warrenctl list_stream_consumers"
+  - name: a replay does not hide a stalled consumer of the same node
+    interval: 1m
+    input_series:
+      - {series: 'warren_stream_consumer_max_lag_seconds{instance="a1"}', values: 9000-100x20}
+      - {series: 'rabbitmq_stream_consumer_max_offset_lag{instance="a1"}', values: 90000-1000x20}
+      - {series: 'warren_stream_consumer_stalled_lag_seconds{instance="a1"}', values: 0+60x20}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: WarrenStreamConsumerFallsBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a1}
+            exp_annotations:
+              summary: "A stream consumer on a1 is more than 5 minutes behind and not catching up: see warrenctl list_stream_consumers"

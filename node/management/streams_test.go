@@ -36,7 +36,7 @@ func TestStreamIsNoBacklog(t *testing.T) {
 	a.do("GET", "/api/queues?kind=topic", "", 400, `{"reason":"kind must be queue or stream, not \"topic\""}`)
 
 	info, _ := a.machine.Stream("/", "s")
-	a.slowest = []status.SlowestReader{{VHost: "/", Stream: "s", ID: info.ID, Position: 3}}
+	a.slowest = []status.SlowestReader{{VHost: "/", Stream: "s", ID: info.ID, Position: 3, Stalled: 10}}
 	a.stats = map[string]status.Node{"id1": {Raft: status.Raft{State: "Leader"}}}
 	a.server.stats.Survey(1000)
 	const labels = `{queue="s",vhost="/"} `
@@ -46,7 +46,7 @@ func TestStreamIsNoBacklog(t *testing.T) {
 			"rabbitmq_queue_messages_ready" + labels + "0", "warren_stream_next_offset" + labels + "10",
 			"warren_stream_first_timestamp_seconds" + labels + "10", "warren_stream_last_timestamp_seconds" + labels + "19",
 		},
-		"/metrics/detailed?family=stream_consumer_metrics": {"rabbitmq_detailed_stream_consumer_max_offset_lag" + labels + "7"},
+		"/metrics/detailed?family=stream_consumer_metrics": {"rabbitmq_detailed_stream_consumer_max_offset_lag" + labels + "7", "warren_stream_consumer_stalled_lag_seconds" + labels + "0"},
 	} {
 		text := a.request("GET", path, "").Body.String()
 		for _, line := range lines {
@@ -54,6 +54,10 @@ func TestStreamIsNoBacklog(t *testing.T) {
 				t.Errorf("%s lacks %s", path, line)
 			}
 		}
+	}
+	a.slowest[0].Stalled = 9
+	if text := a.request("GET", "/metrics", "").Body.String(); strings.Contains(text, "\nwarren_stream_consumer_stalled_lag_seconds 0\n") {
+		t.Error("a stalled consumer has no lag")
 	}
 }
 

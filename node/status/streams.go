@@ -23,4 +23,5 @@ type Positions struct {
 type SlowestReader struct {
 	VHost, Stream string
 	ID, Position  uint64
+	Stalled       uint64 // the lowest position of consumers that do not catch up; MaxUint64: none
 }

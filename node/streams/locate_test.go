@@ -9,7 +9,8 @@ import (
 	"warren/protocol/wire"
 )
 
-func TestLocate(t *testing.T) {
+// newStream returns a view of a machine with the stream "s". It got a message in each of 100 seconds.
+func newStream(t *testing.T) func(func(*fsm.Machine)) {
 	m := fsm.New(nil)
 	apply := func(epoch uint64, at int64, c command.Command) {
 		batch := command.AppendToBatch(command.NewBatch(nil, epoch, m.Index()), c)
@@ -23,7 +24,11 @@ func TestLocate(t *testing.T) {
 	for i := range int64(100) {
 		apply(1, (i+1)*1000, &command.Publish{VHost: []byte("/"), Key: []byte("s"), Properties: []byte{0, 0}})
 	}
-	view, now := func(f func(*fsm.Machine)) { f(m) }, time.UnixMilli(110_000)
+	return func(f func(*fsm.Machine)) { f(m) }
+}
+
+func TestLocate(t *testing.T) {
+	view, now := newStream(t), time.UnixMilli(110_000)
 	for value, want := range map[any]uint64{nil: 100, "first": 0, "last": 99, int64(7): 7, "1h": 0, "60s": 49, "13s": 96, "5s": 100} {
 		if got, err := Locate(view, "/", "s", value, now); got != want || err != nil {
 			t.Errorf("%v begins at %d, want %d (%v)", value, got, want, err)

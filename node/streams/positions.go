@@ -2,7 +2,9 @@ package streams
 
 import (
 	"math"
+	"time"
 
+	"warren/fsm"
 	"warren/node/status"
 )
 
@@ -54,6 +56,45 @@ func (s *Streams) Slowest() []status.SlowestReader {
 			}
 		}
 		all = append(all, slowest)
+	}
+	return all
+}
+
+// trendWindow is the shortest time over which a reader's lag is compared.
+const trendWindow = 5 * time.Minute
+
+// A trend tells a reader that catches up from one that does not.
+type trend struct {
+	at      time.Time // of the last sample
+	lag     uint64    // in messages, including those that retention has removed
+	stalled bool      // the lag did not shrink between the last two samples
+}
+
+func (t *trend) sample(lag uint64, now time.Time) {
+	if t.at.IsZero() || now.Sub(t.at) >= trendWindow {
+		*t = trend{at: now, lag: lag, stalled: !t.at.IsZero() && lag >= t.lag}
+	}
+}
+
+// SampleSlowest is Slowest with the positions of stalled readers. Only its calls sample the lags.
+func (s *Streams) SampleSlowest(now time.Time) []status.SlowestReader {
+	all := s.Slowest()
+	for i := range all {
+		slowest := &all[i]
+		var info fsm.StreamInfo
+		s.view(func(m *fsm.Machine) { info, _ = m.Stream(slowest.VHost, slowest.Stream) })
+		slowest.Stalled = math.MaxUint64
+		s.mu.Lock()
+		for r := range s.readers[queue{slowest.VHost, slowest.Stream}] {
+			if r.stream != info.ID {
+				continue
+			}
+			at := r.position.Load()
+			if r.trend.sample(info.Next-min(at, info.Next), now); r.trend.stalled {
+				slowest.Stalled = min(slowest.Stalled, at)
+			}
+		}
+		s.mu.Unlock()
 	}
 	return all
 }

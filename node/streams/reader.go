@@ -18,6 +18,7 @@ type Reader struct {
 	id       string        // see status.ReaderID
 	stream   uint64        // id
 	position atomic.Uint64 // see updatePosition
+	trend    trend         // guarded by Streams.mu
 
 	more    atomic.Bool // the stream may have messages from next on
 	held    []fsm.StreamMessage

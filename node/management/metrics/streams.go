@@ -52,26 +52,34 @@ func streamSums(s *scrape) {
 	s.put("warren_streams", "Streams; 0 on nodes that do not lead", gauge, float64(t.Streams), nil)
 	s.put("warren_streams_messages", "Messages that streams retain", gauge, float64(t.StreamMessages), nil)
 	s.put("warren_streams_size_bytes", "Size of all streams", gauge, float64(t.StreamBytes), nil)
-	var highest request.Lag
-	s.eachLag(func(_, _ string, lag request.Lag) {
+	var highest streamLag
+	s.eachLag(func(_, _ string, lag streamLag) {
 		highest.Messages, highest.Seconds = max(highest.Messages, lag.Messages), max(highest.Seconds, lag.Seconds)
+		highest.stalledSeconds = max(highest.stalledSeconds, lag.stalledSeconds)
 	})
 	s.putLag(highest)
+}
+
+// A streamLag is the lag of the slowest consumer, and that of the slowest one that does not catch up.
+type streamLag struct {
+	request.Lag
+	stalledSeconds float64
 }
 
 // streamLagFamily adds the highest lag in each stream. As in RabbitMQ, each node reports its own
 // consumers.
 func streamLagFamily(s *scrape) {
-	s.eachLag(func(vhost, name string, lag request.Lag) { s.putLag(lag, "queue", name, "vhost", vhost) })
+	s.eachLag(func(vhost, name string, lag streamLag) { s.putLag(lag, "queue", name, "vhost", vhost) })
 }
 
-func (s *scrape) putLag(lag request.Lag, labels ...string) {
+func (s *scrape) putLag(lag streamLag, labels ...string) {
 	s.gauge("stream_consumer_max_offset_lag", "Highest lag of this node's stream consumers, in messages", float64(lag.Messages), labels...)
 	s.put("warren_stream_consumer_max_lag_seconds", "Age of the oldest message that a stream consumer of this node has yet to receive", gauge, lag.Seconds, labels)
+	s.put("warren_stream_consumer_stalled_lag_seconds", "Highest lag of this node's stream consumers that have not caught up at all in 5 minutes", gauge, lag.stalledSeconds, labels)
 }
 
 // eachLag calls f with the lag of this node's slowest consumer of each stream.
-func (s *scrape) eachLag(f func(vhost, name string, lag request.Lag)) {
+func (s *scrape) eachLag(f func(vhost, name string, lag streamLag)) {
 	lags := s.view.Lags()
 	for _, r := range s.Node.SlowestReaders() {
 		if !s.vhosts.wants(r.VHost) || !s.queues.wants(r.Stream) {
@@ -80,7 +88,8 @@ func (s *scrape) eachLag(f func(vhost, name string, lag request.Lag)) {
 		var info fsm.StreamInfo
 		s.view(func(m *fsm.Machine) { info, _ = m.Stream(r.VHost, r.Stream) })
 		if info.ID == r.ID {
-			f(r.VHost, r.Stream, lags.Of(r.VHost, r.Stream, &info, r.Position))
+			stalled := lags.Of(r.VHost, r.Stream, &info, r.Stalled)
+			f(r.VHost, r.Stream, streamLag{lags.Of(r.VHost, r.Stream, &info, r.Position), stalled.Seconds})
 		}
 	}
 }
