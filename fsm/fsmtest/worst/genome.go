@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	"warren/fsm"
 	"warren/protocol/wire"
 )
 
@@ -28,6 +29,8 @@ type step struct {
 	i      int               // the present repetition
 	room   int               // bytes that it may still add to the log
 	values wire.Table        // see table
+
+	machine *fsm.Machine // while the step runs; commands look up IDs in it
 }
 
 // A domain holds the values of a gene: its choices, or else the sizes up to max.
@@ -170,6 +173,7 @@ func (s *step) explore() []string {
 	clear(s.read)
 	s.i, s.room, s.values = 0, 0, nil
 	s.repeats()
+	s.pause()
 	kinds[s.kind](s)
 	return slices.Sorted(maps.Keys(s.read))
 }

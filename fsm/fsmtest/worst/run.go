@@ -94,9 +94,9 @@ func run(g genome, c conditions) outcome {
 	r.entries = nil
 	for _, s := range g {
 		if r.commands = append(r.commands, 0); r.left > 0 {
-			s.room, s.values = c.scale*bytesPerScale, nil
+			s.room, s.values, s.machine = c.scale*bytesPerScale, nil, r.m
 			r.step(s)
-			s.values = nil
+			s.values, s.machine = nil, nil
 		}
 	}
 	if c.weigh {
@@ -117,7 +117,7 @@ func (r *runner) step(s *step) {
 	default:
 		for s.i = 0; s.i < s.repeats() && s.room > 0 && r.left > 0; {
 			b, first := r.newBatch(), s.i
-			for ; s.i < s.repeats() && s.room > 0 && len(b) < maxBatch; s.i++ {
+			for ; s.i < s.repeats() && s.room > 0 && len(b) < maxBatch && (s.i == first || s.pause() == 0); s.i++ {
 				before := len(b)
 				if s.i == first || s.genes["conn"] == "{i}" {
 					b = command.AppendOrigin(b, command.Origin{VHost: vhost, Lane: uint64(s.i)})
@@ -128,6 +128,7 @@ func (r *runner) step(s *step) {
 				s.room -= len(b) - before
 				r.commands[len(r.commands)-1]++
 			}
+			r.now += s.pause()
 			r.apply(b)
 		}
 	}

@@ -63,6 +63,13 @@ var kinds = map[string]func(s *step) commands{
 			Prefetch: uint32(s.size("prefetch", 65_535)), Limit: 1 << 40, Args: s.table("x-priority=1|{i}"),
 		}}
 	},
+	"subscribe": func(s *step) commands {
+		qos := s.number("qos", "1", "0", "2")
+		return commands{&command.Consume{
+			VHost: vhost, Channel: s.channel(), Queue: s.queue(), Tag: s.name("tag", "t{i}", "t"), Limit: uint64(s.size("credit", maxCount)),
+			Subscriber: true, Shared: s.flag("shared"), AtMostOnce: qos == 0, ExactlyOnce: qos == 2,
+		}}
+	},
 	"cancel": func(s *step) commands {
 		return commands{&command.Cancel{Channel: s.channel(), Tag: s.name("tag", "t{i}", "t")}}
 	},
@@ -78,8 +85,26 @@ var kinds = map[string]func(s *step) commands{
 		if c.To = command.MoveTo(s.number("to", "1", "0", "2", "3")); c.To == command.ToExchange {
 			c.Target = s.exchange()
 		}
-		c.Headers = s.table()
+		if c.Headers = s.table(); s.flag("text") {
+			c.Text = strings.Repeat("\x00", s.size("text.bytes", maxName-1)) + "a" // nearly matches everywhere
+		}
 		return commands{c}
+	},
+	"message": func(s *step) commands {
+		c := &command.MessageAction{VHost: vhost, Queue: s.queue(), Sequence: 1 + uint64(s.number("sequence", "{i}", "0")), Retry: s.flag("retry"), Target: "q0"}
+		if s.machine != nil {
+			if w := s.machine.Browse(vhost, c.Queue, 0, 0, 0); w != nil {
+				c.QueueID = w.QueueID
+			}
+		}
+		return commands{c}
+	},
+	"offset": func(s *step) commands {
+		stream, name := s.queue(), s.name("offset", "o{i}", "o")
+		if s.flag("delete") {
+			return commands{&command.OffsetDelete{VHost: vhost, Stream: stream, Name: name}}
+		}
+		return commands{&command.OffsetStore{VHost: vhost, Stream: stream, Name: name}}
 	},
 	"policy": func(s *step) commands {
 		word := s.text(s.choice("pattern", ".", "^q{i}", ".*", "[a-z]?", "(a|q|{i})*", `\pL*`), 0)
@@ -109,7 +134,7 @@ var kinds = map[string]func(s *step) commands{
 		return commands{c}
 	},
 	"end": func(s *step) commands {
-		switch s.choice("what", "queue", "messages", "exchange", "channel", "connection", "policy", "user", "vhost") {
+		switch s.choice("what", "queue", "messages", "exchange", "channel", "connection", "policy", "user", "session", "retained", "vhost") {
 		case "queue":
 			return commands{&command.QueueDelete{VHost: vhost, Conn: 1, Name: s.queue()}}
 		case "messages":
@@ -124,6 +149,16 @@ var kinds = map[string]func(s *step) commands{
 			return commands{&command.PolicyClear{VHost: vhost, Name: s.name("policy", "p{i}", "p")}}
 		case "user":
 			return commands{&command.UserDelete{Name: s.name("user", "u{i}", "u")}}
+		case "session":
+			return commands{&command.SessionEnd{VHost: vhost, Client: s.name("client", "c{i}", "c"), Will: s.flag("will")}}
+		case "retained":
+			c := &command.RetainedDelete{VHost: vhost}
+			defer func(i int) { s.i = i }(s.i)
+			for n, bytes := 1+s.size("parts", command.MaxRetainedDelete-1), 0; n > 0 && bytes < maxBatch; n, s.i = n-1, s.i+1 {
+				c.Topics = append(c.Topics, s.key("key", 0))
+				bytes += len(c.Topics[len(c.Topics)-1])
+			}
+			return commands{c}
 		}
 		return commands{&command.VHostDelete{Name: vhost}, &command.VHostPut{Name: vhost}}
 	},
@@ -137,6 +172,9 @@ var kindNames = append(slices.Sorted(maps.Keys(kinds)), "bind", "publish", "comm
 
 func (s *step) repeats() int { return max(s.size("n", maxCount), 1) }
 func (s *step) wait() int64  { return s.number("ms", "10", "1000", "3600000") }
+
+// pause returns the milliseconds between two repetitions.
+func (s *step) pause() int64 { return s.number("pause", "0", "1000") }
 
 // text fills in a template: {i} is the repetition, {i+1} the next one, and {j} the position in a
 // list. {bit} is "*" if bit j of i is set, and otherwise "a".
@@ -304,6 +342,9 @@ func (s *step) publish() *command.Publish {
 		Priority: uint8(s.number("priority", "0", "{i}")), Expiration: s.text(s.choice("expiration", "", "0", "10", "{i}", "1000000000"), 0),
 		Present: wire.FlagPriority,
 	}
+	if s.flag("persistent") {
+		p.Present, p.DeliveryMode = p.Present|wire.FlagDeliveryMode, 2
+	}
 	if len(p.Headers) > 0 {
 		p.Present |= wire.FlagHeaders
 	}
@@ -318,6 +359,7 @@ func (s *step) publish() *command.Publish {
 	if s.flag("retain") {
 		c.Retained = c.Key
 	}
+	c.Consumer = s.text(s.choice("consumer", "", "t", "t{i}"), 0)
 	return c
 }
 
