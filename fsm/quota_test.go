@@ -295,3 +295,23 @@ func TestGlobalParametersAreLimited(t *testing.T) {
 		}
 	}
 }
+
+// The plan of a fan-out does not count the reports of first drops, so an entry has few.
+func TestFirstDropsOfFanOut(t *testing.T) {
+	const queues = 300
+	f := newFeed(t)
+	f.do(&command.SessionOpen{VHost: "/", Client: "c", Conn: 1, Expiry: command.Forever})
+	for i := range queues {
+		name := fmt.Sprint(i)
+		f.declare(name)
+		f.do(binding("amq.fanout", "", name, nil),
+			&command.Consume{VHost: "/", Channel: command.Channel{Conn: 1, Number: 1}, Queue: name, Tag: name, Subscriber: true})
+	}
+	f.do(&command.ConnectionClose{Conn: 1})
+	p := publishing("", 1)
+	p.Exchange = []byte("amq.fanout")
+	f.do(p)
+	if dropped := f.m.Seen().Dropped; dropped.Total() != queues || len(f.out.Effects) != 100 {
+		t.Errorf("%d drops with %d effects", dropped.Total(), len(f.out.Effects))
+	}
+}

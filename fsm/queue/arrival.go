@@ -3,6 +3,7 @@ package queue
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	"warren/fsm/internal/encoding"
@@ -16,11 +17,11 @@ import (
 // mark a second, and merges marks as they age: a backlog of a day needs about 150.
 //
 // The resulting age is never too low. It is too high by less than arrivalGrain, or by one part in
-// arrivalPrecision if that is more.
+// arrivalPrecision if that is more. While the index is full, a backlog gets no further marks.
 const (
 	arrivalGrain     = 1000 // milliseconds
 	arrivalPrecision = 10
-	mergeEvery       = 16 // marks
+	mergeEvery       = 16 // marks, on average
 )
 
 // An arrival is a mark: the machine's time at which the message with a sequence entered its lane.
@@ -44,16 +45,26 @@ func (q *Queue) markArrival(l *lane, n uint64) {
 	switch {
 	case !ok || first > n:
 		older = nil
+	case !q.account.HasIndexRoom(quota.Arrival):
+		l.newest = previous
+		return
 	case first >= previous.from:
 		older = arrivals{previous}
 	default:
 		older = append(older[older.find(first):], previous)
-		if len(older)%mergeEvery == 0 {
+		if len(older) >= mergeEvery && q.mergesNow() {
 			q.store.Meter.Allocate(len(older) * quota.Arrival)
 			older = older.merged(q.store.now)
 		}
 	}
 	q.setOlder(l, shrink.Tail(older))
+}
+
+// mergesNow picks a different share of the queues at each time. Otherwise the queues of a fan-out
+// would all merge within one command, whose plan does not count that.
+func (q *Queue) mergesNow() bool {
+	const odd = 0x9e3779b97f4a7c15 // spreads the low bits to the high ones
+	return (q.ID^uint64(q.store.now))*odd < math.MaxUint64/mergeEvery
 }
 
 // find returns the index of the mark that covers a sequence.

@@ -96,3 +96,45 @@ func TestArrivalsOfLongBacklog(t *testing.T) {
 		t.Errorf("the empty queue has %d marks and an index of %d bytes", q.marks, index)
 	}
 }
+
+// A publish to many queues marks them all, and its plan does not count their merges.
+func TestQueuesMergeArrivalsAtDifferentTimes(t *testing.T) {
+	const queues = 256
+	s := NewStore(nil)
+	var all []*Queue
+	for i := range uint64(queues) {
+		all = append(all, s.NewQueue(1+i*mergeEvery, command.QueueDeclare{Name: "q"}))
+	}
+	for second := range int64(300) {
+		s.SetNow(1<<40 + second*1000)
+		merges := 0
+		for _, q := range all {
+			before := q.marks
+			if push(s, q, 1); q.marks < before {
+				merges++
+			}
+		}
+		if merges > queues/4 {
+			t.Fatalf("%d of %d queues merge their marks in second %d", merges, queues, second)
+		}
+	}
+}
+
+// Small messages in an existing chunk need no room in the index, so their marks must not fill it.
+func TestArrivalsStayWithinIndexLimit(t *testing.T) {
+	const start = 1 << 40
+	s, q := newQueue()
+	s.SetNow(start)
+	push(s, q, 1)
+	for q.account.HasIndexRoom(1 << 20) {
+		q.account.AddMessages(0, 1<<20)
+	}
+	q.account.AddMessages(0, 1<<20)
+	for i := range int64(20) {
+		s.SetNow(start + i*1000)
+		push(s, q, 1)
+	}
+	if q.Get(); q.marks > 0 || q.OldestReady() != start {
+		t.Errorf("%d marks, and the oldest message arrived at %d", q.marks, q.OldestReady()-start)
+	}
+}

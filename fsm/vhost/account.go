@@ -22,12 +22,18 @@ func (v *VHost) loadOf(to *plan, m *command.Message, hidden int) quota.Load {
 	l := copies(m, len(to.queues)-to.unkept+len(to.recent)+hidden)
 	if !v.Account.HasIndexRoom(l.Index) {
 		for _, q := range to.queues {
-			if _, discards := q.Discards(m.Properties, &v.Limits); to.unkept == 0 || !discards {
+			if to.unkept == 0 || !v.keepsNothing(q, m.Properties) {
 				l.Index += q.IndexGrowth(m) - queue.MaxIndexGrowth
 			}
 		}
 	}
 	return l
+}
+
+// keepsNothing reports whether a queue will discard a message, and will not dead-letter it first.
+func (v *VHost) keepsNothing(q *queue.Queue, properties []byte) bool {
+	_, discards := q.Discards(properties, &v.Limits)
+	return discards && q.Settings().Overflow != queue.RejectPublishDead
 }
 
 // hiddenCopies returns how often a publish is kept as a delayed or retained message.

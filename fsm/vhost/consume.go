@@ -3,6 +3,7 @@ package vhost
 import (
 	"warren/fsm/command"
 	"warren/fsm/limit"
+	"warren/fsm/meter"
 	"warren/fsm/queue"
 )
 
@@ -59,6 +60,7 @@ func (v *VHost) Away(ch *queue.Channel) {
 	}
 	ch.EachConsumer(func(c *queue.Consumer) {
 		if q := c.Queue; v.Limits[limit.OfflineQoS0] == 0 && v.queues[q.Spec.Name] == q && q.Abandoned() {
+			v.Meter.Charge(meter.Message, 1)
 			n, ends := q.Purgeable()
 			q.CountDrops(queue.DropOfflineQoS0, n)
 			v.Start(Job{Kind: Purge, Name: q.Spec.Name, Numbers: ends})

@@ -121,7 +121,7 @@ func (p *planner) route(m *topology.Message, values int) plan {
 	for _, name := range p.names {
 		q := p.VHost.queues[name]
 		p.queues = append(p.queues, q)
-		if _, discards := q.Discards(m.Properties, &p.Limits); discards {
+		if p.keepsNothing(q, m.Properties) {
 			to.unkept++
 			continue
 		}

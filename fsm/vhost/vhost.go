@@ -40,6 +40,7 @@ type Shared struct {
 
 	busy  map[string]*Jobs // of the vhosts that have any, by name
 	seeds uint64           // given out by seed within the entry
+	drops int              // calls of reportFirstDrop within the entry
 
 	// Scratch.
 	planners uint64 // see planner.number
@@ -88,15 +89,23 @@ type Callbacks interface {
 
 // NewShared returns the Shared of a machine that has applied no entry.
 func NewShared(c Callbacks, store *queue.Store) *Shared {
-	store.FirstDrop = func(q *queue.Queue, why queue.Drop) {
-		c.Effect(command.Effect{Kind: command.EffectFirstDrop, Tag: q.Spec.VHost, Queue: q.Spec.Name, Nonce: uint64(why)})
+	s := &Shared{Callbacks: c, Store: store, Meter: &store.Meter, Pool: quota.Pool{Ceiling: quota.Unlimited}, busy: make(map[string]*Jobs)}
+	store.FirstDrop = s.reportFirstDrop
+	return s
+}
+
+// maxFirstDrops limits the reports of one entry, because the plan of a fan-out does not count them.
+const maxFirstDrops = 100
+
+func (s *Shared) reportFirstDrop(q *queue.Queue, why queue.Drop) {
+	if s.drops++; s.drops <= maxFirstDrops {
+		s.Effect(command.Effect{Kind: command.EffectFirstDrop, Tag: q.Spec.VHost, Queue: q.Spec.Name, Nonce: uint64(why)})
 	}
-	return &Shared{Callbacks: c, Store: store, Meter: &store.Meter, Pool: quota.Pool{Ceiling: quota.Unlimited}, busy: make(map[string]*Jobs)}
 }
 
 // Begin begins a log entry.
 func (s *Shared) Begin(index uint64, now int64) {
-	s.Index, s.Now, s.seeds = index, now, 0
+	s.Index, s.Now, s.seeds, s.drops = index, now, 0, 0
 	s.Store.SetNow(now)
 }
 
