@@ -83,6 +83,9 @@ func (ch *Channel) Move(owner command.Owner) {
 		c.setBytes(0, 0)
 		if !c.gone {
 			c.Queue.away += ch.away() - was
+			if ch.away() > was {
+				c.Queue.clientLeft()
+			}
 		}
 	}
 }

@@ -293,6 +293,9 @@ func (c *Consumer) Cancel() {
 	c.gone = true
 	c.unthrottle()
 	c.countLive(-1)
+	if c.Queue.away > 0 && !c.Channel.Away() {
+		c.Queue.clientLeft()
+	}
 	if c.Queue.live == 0 {
 		c.Queue.Use()
 	}

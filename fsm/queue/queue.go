@@ -66,6 +66,8 @@ type Queue struct {
 	subscribers int // live consumers of MQTT clients: see subscribers.go
 	atMostOnce  int // those of them with QoS 0
 
+	leftMessages, leftBytes int64 // see clientLeft
+
 	getters map[*Channel]*getter // their unsettled deliveries of basic.get
 
 	quorum   bool      // asked for as a quorum queue

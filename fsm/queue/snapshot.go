@@ -134,6 +134,8 @@ func (q *Queue) Write(w *encoding.Writer) {
 	for _, n := range q.list() {
 		w.Uint(*n)
 	}
+	w.Uint(uint64(q.leftMessages))
+	w.Uint(uint64(q.leftBytes))
 }
 
 // queueDeclaration is the part of a queue that never changes.
@@ -181,6 +183,7 @@ func (l *Loader) Queue(r *encoding.Reader) *Queue {
 	for _, n := range q.list() {
 		*n = r.Uint()
 	}
+	q.leftMessages, q.leftBytes = int64(r.Bounded(maxNumber)), int64(r.Bounded(maxNumber))
 	if r.Err() == nil && l.queues[id] != nil {
 		r.Fail("two queues have id %d", id)
 	}

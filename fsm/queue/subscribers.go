@@ -4,6 +4,7 @@ import (
 	"warren/fsm/command"
 	"warren/fsm/limit"
 	"warren/fsm/meter"
+	"warren/fsm/quota"
 	"warren/protocol/wire"
 )
 
@@ -61,10 +62,6 @@ func (q *Queue) CountDrops(why Drop, n int) {
 	}
 }
 
-// The limits on a backlog of QoS 0 while the vhost is short of room. Otherwise a few slow
-// subscribers would block all publishers.
-const tightMessages, tightBytes = 10_000, 2 << 20
-
 // Discards reports whether the queue drops a new message with these properties, and why.
 func (q *Queue) Discards(properties []byte, l *limit.Values) (why Drop, discards bool) {
 	if !q.onlySubscribers() || q.store.KeepAll {
@@ -77,18 +74,22 @@ func (q *Queue) Discards(properties []byte, l *limit.Values) (why Drop, discards
 	case q.settings.MaxLength != None || q.settings.MaxBytes != None: // a policy replaces the defaults
 		return 0, false
 	case away:
-		return DropOfflineLimit, q.holds(l[limit.OfflineMessages], l[limit.OfflineSize]<<20)
+		return DropOfflineLimit, int64(q.ready+q.unacked)-q.leftMessages >= l[limit.OfflineMessages] ||
+			q.held.bytes-q.leftBytes >= l[limit.OfflineSize]<<20
+	case !qos0 || q.ready == 0: // an empty queue accepts a message of any size
+		return 0, false
 	}
-	return DropSlowClient, qos0 && (q.holds(l[limit.QoS0Messages], l[limit.QoS0Size]<<20) ||
-		q.holds(tightMessages, tightBytes) && q.account.ShortOfRoom())
+	backlog := quota.Load{Bytes: q.held.bytes - int64(q.unackedB), Index: q.held.index}
+	return DropSlowClient, int64(q.ready) >= l[limit.QoS0Messages] || backlog.Bytes >= l[limit.QoS0Size]<<20 ||
+		q.account.Crowds(backlog)
 }
 
 func (q *Queue) onlySubscribers() bool { return q.subscribers > 0 && q.subscribers == q.live }
 
-// holds reports whether the backlog has reached one of two limits. An empty queue accepts a message
-// of any size.
-func (q *Queue) holds(messages, bytes int64) bool {
-	return int64(q.ready) >= messages || q.ready > 0 && q.held.bytes-int64(q.unackedB) >= bytes
+// clientLeft notes the backlog when a connected subscriber leaves. The offline limit applies on top
+// of it, or a brief disconnect would cost a lagging client every new message.
+func (q *Queue) clientLeft() {
+	q.leftMessages, q.leftBytes = int64(q.ready+q.unacked), q.held.bytes
 }
 
 // Abandoned reports whether the queue holds messages only for QoS 0 subscribers that are away.

@@ -144,15 +144,20 @@ func (a *Account) Tight() bool {
 		a.messagesShare().nearlyFull() || a.memoryShare(a.Index).nearlyFull()
 }
 
-// ShortOfRoom reports whether the vhost has used three quarters of any limit on its messages.
-func (a *Account) ShortOfRoom() bool {
+// crowdFactor is how many times its own size a backlog of QoS 0 must leave free.
+const crowdFactor = 16
+
+// Crowds reports whether a backlog of QoS 0 must stop growing, because the vhost is short of room.
+// The bound shrinks with the room, so no number of backlogs reaches nearlyFull, and the largest ones
+// stop first.
+func (a *Account) Crowds(backlog Load) bool {
 	disk := Gauge{Used: a.pool.Messages, Limit: a.pool.Ceiling}
-	for _, g := range [...]Gauge{a.messages(), a.index(), a.messagesShare(), a.memoryShare(a.Index), disk} {
-		if g.Used >= g.Limit-g.Limit/4 {
-			return true
-		}
-	}
-	return false
+	return a.messages().crowded(backlog.Bytes) || a.messagesShare().crowded(backlog.Bytes) || disk.crowded(backlog.Bytes) ||
+		a.index().crowded(backlog.Index) || a.memoryShare(a.Index).crowded(backlog.Index)
+}
+
+func (g Gauge) crowded(backlog int64) bool {
+	return g.Used >= g.Limit-g.Limit/4 && backlog*crowdFactor >= g.Limit-g.Limit/8-g.Used
 }
 
 // Describe names the limit of a shortage and its setting.
