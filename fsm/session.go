@@ -22,6 +22,7 @@ type session struct {
 	id            uint64      // in Store.Timers, unique among queues and consumers
 	epoch         uint64      // of conn; 0: the client is away
 	conn          *connection // nil: the session has ended, and its will is still to be published
+	ticket        uint64      // orders the request that opened it: see command.SessionOpen
 	expiry        uint64      // see command.SessionOpen
 	will          []byte
 	willDelay     uint64
@@ -101,9 +102,15 @@ func (m *Machine) openSession(e *epoch, c *command.SessionOpen, r *command.Resul
 	if err := v.Account.AdmitClient(growth, "session", c.Client); err != nil {
 		return err
 	}
-	if old := v.sessions[c.Client]; c.IfFree && old != nil && old.epoch != 0 {
-		m.shared.Effect(command.Effect{Kind: command.EffectSessionWanted, To: old.owner()})
+	switch old := v.sessions[c.Client]; {
+	case old == nil:
+	case c.Ticket != 0 && c.Ticket <= old.ticket:
 		r.Rejected = true
+		return nil
+	case c.IfFree && old.epoch != 0:
+		m.shared.Effect(command.Effect{Kind: command.EffectSessionWanted, To: old.owner()})
+		m.shared.LastID++
+		r.Rejected, r.Ordinal = true, m.shared.LastID
 		return nil
 	}
 	s := m.resumed(v, c)
@@ -123,6 +130,7 @@ func (m *Machine) openSession(e *epoch, c *command.SessionOpen, r *command.Resul
 		v.addSession(s)
 		conn.session = s
 	}
+	s.ticket = cmp.Or(c.Ticket, m.shared.LastID)
 	s.expiry, s.willDelay, s.nodeLost = c.Expiry, c.WillDelay, false
 	m.setWill(s, c.Will)
 	return nil

@@ -29,6 +29,7 @@ func writeSessions(m *Machine, w *encoding.Writer) {
 		} else {
 			w.Uint(s.conn.number)
 		}
+		w.Uint(s.ticket)
 		w.Uint(s.expiry)
 		w.Constant(s.will)
 		w.Uint(s.willDelay)
@@ -54,6 +55,7 @@ func readSessions(l *loader, r *encoding.Reader) {
 	for r.More() {
 		s := &session{shared: l.shared, vhost: r.String(), client: r.String(), id: r.Bounded(l.shared.LastID), epoch: r.Uint()}
 		conn := r.Uint()
+		s.ticket = r.Uint()
 		s.expiry, s.will, s.willDelay, s.left = r.Uint(), r.Bytes(), r.Uint(), int64(r.Bounded(1<<62))
 		s.notBefore, s.progress, s.leftAt = int64(r.Bounded(1<<62)), r.Bytes(), int64(r.Bounded(1<<62))
 		s.nodeLost = r.Flags(1) != 0

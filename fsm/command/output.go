@@ -60,7 +60,7 @@ type Result struct {
 	Messages   uint32 // QueueDeclare: ready; QueueDelete, QueuePurge: removed; Get: left ready; Move: moved
 	Consumers  uint32 // QueueDeclare
 
-	Ordinal     uint64 // Get without NoAck: see Effect.Ordinal
+	Ordinal     uint64 // Get without NoAck: see Effect.Ordinal; SessionOpen: see its Ticket
 	Redelivered bool   // Get
 	Acquired    uint32 // Get: see Effect
 	Failed      uint32 // Get: see Effect

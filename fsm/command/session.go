@@ -50,6 +50,7 @@ type SessionOpen struct {
 	Conn          uint64
 	Clean         bool   // end the client's present session first, and begin a new one
 	IfFree        bool   // if another connection has the session, only send it EffectSessionWanted; the result is Rejected
+	Ticket        uint64 // from that result, or 0. If a later request has got the session since, the result is Rejected
 	Expiry        uint64 // how long the session outlives its connection, in milliseconds: 0 not at all, or Forever
 	// Will is the payload of a Publish (see Publish.Append), or empty. The machine publishes it
 	// after the connection has ended without SessionClose: WillDelay milliseconds later, or when
@@ -91,7 +92,7 @@ func (m *SessionOpen) Append(dst []byte) []byte {
 	dst = appendStrings(dst, m.VHost, m.Client)
 	dst = appendUint(dst, m.Conn)
 	dst = appendFlags(dst, m.Clean, m.IfFree)
-	dst = appendUint(dst, m.Expiry)
+	dst = appendUint(appendUint(dst, m.Ticket), m.Expiry)
 	dst = appendString(dst, m.Will)
 	return appendUint(dst, m.WillDelay)
 }
@@ -99,6 +100,7 @@ func (m *SessionOpen) decode(c *cursor) {
 	c.strings(&m.VHost, &m.Client)
 	m.Conn = c.uint()
 	c.flags(&m.Clean, &m.IfFree)
+	m.Ticket = c.uint()
 	m.Expiry, m.Will, m.WillDelay = c.uint(), append([]byte(nil), c.bytes()...), c.uint() // the machine keeps it
 }
 

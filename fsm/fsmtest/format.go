@@ -91,6 +91,9 @@ func formatResult(r *command.Result) string {
 	if r.Rejected {
 		parts = append(parts, "rejected")
 	}
+	if r.Kind == command.KindSessionOpen && r.Ordinal != 0 {
+		parts = append(parts, fmt.Sprint("ticket=", r.Ordinal))
+	}
 	if r.NoRoom != "" {
 		parts = append(parts, r.NoRoom)
 	}

@@ -14,7 +14,7 @@ var sessionMakers = map[string]func(l *line) command.Command{
 	"open-session": func(l *line) command.Command {
 		c := &command.SessionOpen{
 			VHost: l.vhost(), Client: l.word(), Conn: l.conn(), Clean: l.flag("clean"), IfFree: l.flag("if-free"),
-			Expiry: l.expiry(), WillDelay: l.option("will-delay", 0),
+			Expiry: l.expiry(), WillDelay: l.option("will-delay", 0), Ticket: l.option("ticket", 0),
 		}
 		if text := l.text("will", ""); text != "" {
 			key, body, _ := strings.Cut(text, ":")
@@ -87,6 +87,9 @@ func (g *Generator) session() command.Command {
 	}
 	if g.chance(50) {
 		c.Will = g.publish().Append(nil)
+	}
+	if c.IfFree && c.Clean {
+		c.Ticket = c.WillDelay // any number
 	}
 	if g.chance(3) {
 		c.Will = []byte("no message")

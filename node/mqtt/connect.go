@@ -237,6 +237,10 @@ func (c *connection) sessionOpened(r *command.Result, ack *mqtt.Connack) {
 		c.fail(mqtt.Errorf(codeOf(r.Err), "%s", r.Err.Text))
 		return
 	}
+	if r.Rejected {
+		c.force(mqtt.ServerBusy, "a newer connection has taken over the client identifier")
+		return
+	}
 	if refusal := c.resumeSession(r.Session); refusal != nil {
 		c.fail(mqtt.Errorf(codeOf(refusal), "%s", refusal.Text))
 		return

@@ -18,7 +18,7 @@ const (
 )
 
 // openSession opens the client's session. If another connection has it, that one first handles what
-// the client sent before it reconnected.
+// the client sent before it reconnected. Of several connections that wait, the newest one wins.
 func (c *connection) openSession(cmd *command.SessionOpen, done func(*command.Result)) {
 	cmd.IfFree = true
 	c.call(cmd, func(r *command.Result) {
@@ -26,7 +26,7 @@ func (c *connection) openSession(cmd *command.SessionOpen, done func(*command.Re
 			done(r)
 			return
 		}
-		cmd.IfFree = false
+		cmd.IfFree, cmd.Ticket = false, r.Ordinal
 		c.awaitHandover(time.Now(), func() { c.call(cmd, done) })
 	})
 }

@@ -29,8 +29,8 @@ func (l *sessionLog) Propose(cmd command.Command, to command.Receiver, token uin
 	case *command.SessionClose:
 		l.commands = append(l.commands, fmt.Sprint("close, will ", cmd.Will))
 	case *command.SessionOpen:
-		l.commands = append(l.commands, fmt.Sprint("open, if free ", cmd.IfFree))
-		to.Result(token, &command.Result{Rejected: cmd.IfFree})
+		l.commands = append(l.commands, fmt.Sprint("open, if free ", cmd.IfFree, ", ticket ", cmd.Ticket))
+		to.Result(token, &command.Result{Rejected: cmd.IfFree, Ordinal: 7})
 	}
 }
 func (l *sessionLog) ProposeSoon(cmd command.Command, to command.Receiver, token uint64) {
@@ -127,8 +127,8 @@ func TestLastPackets(t *testing.T) {
 		c, want := serving(t, server, stateOpening)
 		c.later(0, func() { c.openSession(new(command.SessionOpen), func(*command.Result) {}) })
 		time.Sleep(maxHandover / 2)
-		want("open, if free true")
+		want("open, if free true, ticket 0")
 		time.Sleep(maxHandover / 2)
-		want("open, if free true", "open, if free false")
+		want("open, if free true, ticket 0", "open, if free false, ticket 7")
 	})
 }
