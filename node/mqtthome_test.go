@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"warren/fsm/command"
 	"warren/protocol/mqtt"
 )
 
@@ -47,4 +48,18 @@ func TestMQTTNoLocalRetained(t *testing.T) {
 		bridge.subscribeWith("state/#", mqtt.Options{QoS: qos, NoLocal: true}, 1)
 		bridge.wantTopics("state/b")
 	}
+}
+
+// TestMQTTBridgeWithoutStatePermission checks that a bridge stays connected if its user may publish
+// only the bridged topics. It reports its state first on each connection.
+func TestMQTTBridgeWithoutStatePermission(t *testing.T) {
+	n := newTarget(t)
+	n.do(&command.TopicPermissionSet{User: "ann", VHost: "/", Exchange: "amq.topic", Write: `^site\.`, Read: ".*"})
+	watcher := n.device(mqtt.Connect{})
+	watcher.subscribe("$SYS/broker/connection/#", 1)
+	watcher.subscribe("site/#", 1)
+	bridge := n.device(mqtt.Connect{Version: mqtt.V311, Client: []byte("b"), Clean: true})
+	bridge.publish("$SYS/broker/connection/b/state", "1", true)
+	bridge.publish("site/a", "m", false)
+	watcher.wantTopics("site/a")
 }

@@ -114,8 +114,11 @@ func (c *connection) resolve(m *mqtt.Publish) error {
 
 // refusePublish answers a refused message with a code in PUBACK or PUBREC. Only 5.0 has such codes,
 // and QoS 0 has no answer: otherwise it returns err, which ends the connection.
+//
+// A bridge's state is only dropped. The bridge reports it on each connection, and would never get
+// to its other topics.
 func (c *connection) refusePublish(m *mqtt.Publish, code mqtt.ReasonCode, err error) error {
-	if c.version < mqtt.V5 || m.QoS == 0 {
+	if (c.version < mqtt.V5 || m.QoS == 0) && !c.isOwnState(m.Topic) {
 		return err
 	}
 	c.log.Warn("publish refused", "topic", string(m.Topic), "error", err)
