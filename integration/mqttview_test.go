@@ -66,3 +66,35 @@ func TestMQTTOperatorInAlarm(t *testing.T) {
 	}
 	n.ctl(t, "end_mqtt_session", "sensor")
 }
+
+// TestMQTTOperatorFailover checks that what an operator has removed stays removed.
+func TestMQTTOperatorFailover(t *testing.T) {
+	skipWithPeer(t)
+	c := startCluster(t, 3)
+	leader := c.leader(t)
+	home, last := c.others(leader)[0], c.others(leader)[1]
+	for _, id := range []string{"before", "after", "kept"} {
+		must(t, mqtt.NewPatient(t, id, home.MQTT).Retain(id, "m"))
+	}
+	remove := func(n *node, id string) {
+		n.ctl(t, "delete_retained", id)
+		n.ctl(t, "end_mqtt_session", id)
+	}
+	remove(leader, "before")
+	leader.kill(t)
+	c.leader(t)
+	remove(last, "after")
+	home.kill(t)
+	last.kill(t)
+	all := []*node{leader, home, last}
+	for _, n := range all {
+		n.start(t)
+	}
+	for _, n := range all {
+		n.waitReady(t)
+		out := n.ctl(t, "list_retained") + n.ctl(t, "list_mqtt_sessions")
+		if strings.Count(out, "kept") != 2 || strings.Contains(out, "before") || strings.Contains(out, "after") {
+			t.Errorf("want only the message and the session of \"kept\":\n%s", out)
+		}
+	}
+}
