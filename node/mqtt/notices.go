@@ -55,10 +55,6 @@ func (c *connection) notice(n *session.Notice) {
 	case session.Cancelled:
 		c.cancelled(n.Tag)
 	case session.Taken:
-		if n.Tag == command.EndedByOperator {
-			c.force(mqtt.AdministrativeAction, "an operator ended the session")
-			break
-		}
 		c.takenOver()
 	case session.EpochLost:
 		c.s.NextEpoch()

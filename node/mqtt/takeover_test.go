@@ -114,6 +114,14 @@ func TestLastPackets(t *testing.T) {
 		time.Sleep(quietTicks * drainTick)
 		want("close, will true")
 	})
+	run("an operator ends a stalled client", func(t *testing.T, server, _ net.Conn) {
+		c, want := serving(t, server, stateRunning)
+		c.turn.Lock()
+		c.out.err = io.ErrShortWrite // notices wait
+		c.turn.Unlock()
+		c.s.Effect(&command.Effect{Kind: command.EffectSessionTaken, Tag: command.EndedByOperator})
+		want("close, will true")
+	})
 	run("never quiet", func(t *testing.T, server, client net.Conn) {
 		c, want := serving(t, server, stateRunning)
 		c.s.Effect(wanted)

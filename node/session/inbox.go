@@ -240,7 +240,11 @@ func (s *Session) Effect(e *command.Effect) {
 	case command.EffectOverdue:
 		s.inbox.add(Notice{Kind: Overdue, Number: e.To.Number, Tag: e.Tag, Timeout: e.Nonce})
 	case command.EffectSessionTaken:
-		s.inbox.add(Notice{Kind: Taken, Tag: e.Tag})
+		if e.Tag == command.EndedByOperator { // also if the client does not read
+			s.Close(connectionForced, "an operator ended the session")
+		} else {
+			s.inbox.add(Notice{Kind: Taken})
+		}
 	case command.EffectSessionWanted: // a request, because notices wait for a client that does not read
 		s.inbox.ask(func(r *Requests) { r.HandOver = true })
 	}
@@ -303,3 +307,6 @@ func (s *Session) Restored(c *command.ConnState) {
 	}
 	s.inbox.add(n)
 }
+
+// connectionForced is the reply code of AMQP for a connection that an operator closes.
+const connectionForced = 320
