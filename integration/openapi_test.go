@@ -117,21 +117,26 @@ func TestOpenAPI(t *testing.T) {
 	d.use(c)
 	d.params["client"] = vhost
 	must(t, mqtt.NewPatient(t, vhost, c.node(0).MQTT).Subscribe(vhost))
+	d.do("PUT queues/{vhost}/{queue}", fields{"durable": true, "arguments": fields{"x-queue-type": "stream"}}, 201, "queue", "log")
+	d.do("PUT queues/{vhost}/{queue}/offsets/{name}", fields{"offset": "next"}, 201, "queue", "log")
 	skipped := []string{"GET connections/{connection}/sessions"} // there are none
 	for _, operation := range spec.Operations() {
 		if method, _, _ := strings.Cut(operation, " "); method != "GET" || slices.Contains(skipped, operation) {
 			continue
 		}
-		if strings.Contains(operation, "/e/{destination}") {
+		switch {
+		case strings.Contains(operation, "/e/{destination}"):
 			d.do(operation, nil, 200, "destination", "amq.topic")
-			continue
-		}
-		if strings.Contains(operation, "{client}") {
+		case strings.Contains(operation, "{client}"):
 			d.do(operation, nil, 200, "vhost", "/")
-			continue
+		case strings.Contains(operation, "/offsets"):
+			d.do(operation, nil, 200, "queue", "log")
+		default:
+			d.do(operation, nil, 200)
 		}
-		d.do(operation, nil, 200)
 	}
+	d.do("DELETE queues/{vhost}/{queue}/offsets/{name}", nil, 204, "queue", "log")
+	d.do("DELETE queues/{vhost}/{queue}", nil, 204, "queue", "log")
 	d.do("DELETE mqtt/sessions/{vhost}/{client}", nil, 204, "vhost", "/")
 	d.do("DELETE mqtt/retained/{vhost}?filter=a", nil, 200)
 	d.do("GET connections/{connection}/sessions", nil, 400)
