@@ -164,6 +164,11 @@ func (m *Machine) Retained(vhost string, q *RetainedQuery) (all []RetainedMessag
 	return m.in(vhost).Retained(q)
 }
 
+// RetainedWindow returns a window on the message of a topic, or nil if it has none.
+func (m *Machine) RetainedWindow(vhost, topic string) *BrowseWindow {
+	return m.in(vhost).RetainedWindow(topic)
+}
+
 // Retains reports whether a topic's message is still the one with a sequence.
 func (m *Machine) Retains(vhost, topic string, sequence uint64) bool {
 	return m.in(vhost).Retains(topic, sequence)

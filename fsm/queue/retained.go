@@ -99,6 +99,14 @@ func (r *Retained) SizeOf(topic string) (size int, ok bool) {
 	return wholeSize(r.q.messages.chunks[at], slot), true
 }
 
+// Window returns a window on the message of a topic, or nil if it has none.
+func (r *Retained) Window(topic string) *Window {
+	if n, ok := r.topics.get(topic); ok && r.lives(n) {
+		return r.q.Browse(n, IsReady, 1)
+	}
+	return nil
+}
+
 // lives reports whether a message is there and has not expired.
 func (r *Retained) lives(sequence uint64) bool {
 	chunk, slot, there := r.q.messages.lookup(sequence)

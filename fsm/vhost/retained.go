@@ -136,6 +136,14 @@ func (v *VHost) Retained(q *RetainedQuery) (all []queue.RetainedMessage, next st
 	return all, next, more, err
 }
 
+// RetainedWindow returns a window on the message of a topic, or nil if it has none.
+func (v *VHost) RetainedWindow(topic string) *queue.Window {
+	if v.retained.messages == nil {
+		return nil
+	}
+	return v.retained.messages.Window(topic)
+}
+
 // Retains reports whether a topic's message is still the one with a sequence.
 func (v *VHost) Retains(topic string, sequence uint64) bool {
 	return v.retained.messages != nil && v.retained.messages.Holds(topic, sequence)

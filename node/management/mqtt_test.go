@@ -1,13 +1,17 @@
 package management
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"warren/fsm"
 	"warren/fsm/command"
+	"warren/fsm/fsmtest"
 	"warren/protocol/wire"
 )
 
@@ -126,4 +130,40 @@ func TestMQTTRetained(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+// unlockedRecords fails to read while the machine is locked.
+type unlockedRecords struct {
+	*fsmtest.Records
+	mu *sync.Mutex
+}
+
+func (r unlockedRecords) Share(record command.Record) ([]byte, error) {
+	for range 1000 { // a view of another goroutine ends
+		if r.mu.TryLock() {
+			defer r.mu.Unlock()
+			return r.Records.Share(record)
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+	return nil, errors.New("read under the machine's lock")
+}
+
+func TestRetainedAreReadOutsideOfViews(t *testing.T) {
+	a, records := newAPI(t), new(fsmtest.Records)
+	p := mqttPublish("t", "on disk")
+	p.Retained, p.Properties = p.Key, wire.AppendProperties(nil, &wire.Properties{Present: wire.FlagExpiration, Expiration: "500"})
+	a.must(p)
+	a.View(func(m *fsm.Machine) {
+		saved := &fsmtest.Saved{Records: records}
+		a.machine = fsm.New(unlockedRecords{records, &a.mu})
+		if err := errors.Join(m.Capture().Save(saved), a.machine.Load(saved.Reader())); err != nil {
+			t.Fatal(err)
+		}
+	})
+	before := records.Reads
+	a.do("GET", "/api/mqtt/retained/%2F", "", 200, `{"messages":[{"topic":"t","payload":"on disk","expires_at":1500}]}`)
+	if records.Reads == before {
+		t.Error("the message was in memory")
+	}
 }

@@ -109,6 +109,10 @@ func (c *call) listRetained() error {
 			next = list[len(list)-1]["topic"]
 			break
 		}
+		// The message is read whole, even if the answer truncates it.
+		if err := c.Reserve(bytes + e.Bytes + min(truncate, e.Bytes)); err != nil {
+			return err
+		}
 		o, size, err := c.readRetained(e.Topic, truncate)
 		if err != nil {
 			return err
@@ -129,20 +133,17 @@ func (c *call) listRetained() error {
 // readRetained describes the message of a topic, and returns about how much memory that takes; nil:
 // it is gone.
 func (c *call) readRetained(topic string, truncate int) (o object, size int, err error) {
-	var found []fsm.RetainedMessage
-	var expires any
-	c.View(func(m *fsm.Machine) {
-		if found, _, _, err = m.Retained(c.Params["vhost"], &fsm.RetainedQuery{Prefix: topic, Most: 1}); len(found) > 0 {
-			expires = wallTime(m, found[0].Expires)
-		}
-	})
-	if len(found) == 0 || found[0].Topic != topic {
+	read, err := c.ReadWindow(func(m *fsm.Machine) *fsm.BrowseWindow { return m.RetainedWindow(c.Params["vhost"], topic) })
+	if err != nil || len(read.List) == 0 {
 		return nil, 0, err
 	}
-	p := server.Decode(found[0].Message)
+	found := read.List[0]
+	p := server.Decode(found.Message)
 	p.Topic = []byte(topic)
 	o = messageObject(&p, truncate)
-	o["expires_at"] = expires
+	if o["expires_at"] = nil; found.Expires != 0 {
+		o["expires_at"] = found.Expires
+	}
 	const propertyMemory = 80 // a user property of 5 bytes becomes a map
 	return o, 1<<10 + len(topic) + min(truncate, len(p.Payload)) + propertyMemory*len(p.Properties), nil
 }

@@ -41,19 +41,29 @@ func (c *Call) ReadMessages(q *MessageQuery) (found Messages, err error) {
 	if q.Backward {
 		browse = (*fsm.Machine).BrowseBackward
 	}
+	found, err = c.ReadWindow(func(m *fsm.Machine) *fsm.BrowseWindow {
+		return browse(m, q.Queue.VHost, q.Queue.Name, q.From, q.States, q.Most)
+	})
+	if found.QueueID == 0 {
+		return found, ErrNotFound
+	}
+	if q.Match != nil {
+		found.List = slices.DeleteFunc(found.List, func(b fsm.BrowsedMessage) bool { return !q.Match(b.Message) })
+	}
+	return found, err
+}
+
+// ReadWindow opens a window in a view, and reads it outside. Without a window, the result is zero.
+func (c *Call) ReadWindow(open func(*fsm.Machine) *fsm.BrowseWindow) (found Messages, err error) {
 	for range 3 { // a snapshot may remove a record before it is read
 		var w *fsm.BrowseWindow
-		c.View(func(m *fsm.Machine) { w = browse(m, q.Queue.VHost, q.Queue.Name, q.From, q.States, q.Most) })
-		if w == nil {
-			return found, ErrNotFound
+		if c.View(func(m *fsm.Machine) { w = open(m) }); w == nil {
+			return Messages{}, nil
 		}
 		found.QueueID = w.QueueID
 		if found.List, found.Next, err = w.Read(); err == nil {
 			break
 		}
-	}
-	if q.Match != nil {
-		found.List = slices.DeleteFunc(found.List, func(b fsm.BrowsedMessage) bool { return !q.Match(b.Message) })
 	}
 	return found, err
 }
