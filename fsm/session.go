@@ -26,7 +26,7 @@ type session struct {
 	expiry        uint64      // see command.SessionOpen
 	will          []byte
 	willDelay     uint64
-	nodeLost      bool   // the client is away because its node was lost
+	nodeLost      bool   // the client is away because its node was lost or has stopped
 	progress      []byte // see command.SessionSave
 	left          int64  // lease time at which the client left, if it is away
 	leftAt        int64  // the machine's time then, for operators
@@ -166,6 +166,7 @@ func (m *Machine) resumed(v *listing, c *command.SessionOpen) *session {
 func (m *Machine) closeSession(e *epoch, c *command.SessionClose) {
 	if conn := e.connections[c.Conn]; conn != nil && conn.session != nil {
 		s := conn.session
+		s.nodeLost = c.NodeLost
 		if s.expiry > 0 { // else it ends with the connection, whatever the client wishes
 			s.expiry = c.Expiry
 		}

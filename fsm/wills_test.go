@@ -17,28 +17,29 @@ func TestWillOfLostNode(t *testing.T) {
 	offline := will("state", "offline")
 	for name, c := range map[string]struct {
 		old, successor []byte
-		nodeLost       bool
+		node           string // what happens to it
 		wills          int
 	}{
-		"same will":     {offline, offline, true, 0},
-		"other topic":   {offline, will("other", "offline"), true, 1},
-		"other payload": {offline, will("state", "gone"), true, 1},
-		"not retained":  {will("", "offline"), will("", "offline"), true, 1},
-		"client lost":   {offline, offline, false, 1},
+		"same will":     {offline, offline, "lost", 0},
+		"node stops":    {offline, offline, "stops", 0},
+		"other topic":   {offline, will("other", "offline"), "lost", 1},
+		"other payload": {offline, will("state", "gone"), "lost", 1},
+		"not retained":  {will("", "offline"), will("", "offline"), "lost", 1},
+		"client lost":   {offline, offline, "", 1},
 	} {
 		f := newFeed(t)
 		f.declare("wills")
 		f.do(&command.SessionOpen{VHost: "/", Client: "old", Conn: 1, Will: c.old})
 		first := f.epoch
-		if c.nodeLost {
+		if c.node == "lost" {
 			f.apply(command.AppendToBatch(command.NewBatch(nil, 0, 0), &command.EpochOpen{Node: "m", Name: "m", Nonce: 2}))
 			f.epoch, f.lastBatch = f.index, 0
 		}
 		f.do(&command.SessionOpen{VHost: "/", Client: "new", Conn: 2, Will: c.successor})
-		if c.nodeLost {
+		if c.node == "lost" {
 			f.apply(command.AppendToBatch(command.NewBatch(nil, 0, 0), &command.EpochRemove{Epoch: first}))
 		} else {
-			f.do(&command.ConnectionClose{Conn: 1})
+			f.do(&command.SessionClose{Conn: 1, Will: true, NodeLost: c.node == "stops"})
 		}
 		f.at(f.m.Now() + 1)
 		before := f.published("/", "wills")

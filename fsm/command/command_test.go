@@ -72,7 +72,7 @@ func samples() []Command {
 		&GlobalParameterPut{Name: "n", Value: "1", IfMissing: true},
 		&GlobalParameterClear{Name: "n"},
 		&SessionOpen{VHost: "v", Client: "c", Conn: 1 << 40, Clean: true, Ticket: 7, Expiry: Forever, Will: []byte{1}, WillDelay: math.MaxUint64},
-		&SessionClose{Conn: 1 << 40, Expiry: Forever, Will: true, Unsent: math.MaxUint64},
+		&SessionClose{Conn: 1 << 40, Expiry: Forever, Will: true, NodeLost: true, Unsent: math.MaxUint64},
 		&SessionEnd{VHost: "/", Client: "c", Will: true},
 		&RetainedDelete{VHost: "/", Topics: []string{"a/b", "c"}},
 		&SessionSave{Conn: 7, Progress: []byte("p")},

@@ -65,6 +65,8 @@ type SessionClose struct {
 	Conn   uint64
 	Expiry uint64 // replaces the expiry of SessionOpen
 	Will   bool   // publish the will, as if the connection had been lost
+	// NodeLost marks a connection that ends because its node stops or has fallen behind.
+	NodeLost bool
 	// Unsent is the ordinal of the first delivery that was not sent to the client, or 0. It and
 	// later ones return to their queues as if they had not been made, for any consumer.
 	Unsent uint64
@@ -106,11 +108,11 @@ func (m *SessionOpen) decode(c *cursor) {
 
 func (m *SessionClose) Append(dst []byte) []byte {
 	dst = appendUint(appendUint(dst, m.Conn), m.Expiry)
-	return appendUint(appendFlags(dst, m.Will), m.Unsent)
+	return appendUint(appendFlags(dst, m.Will, m.NodeLost), m.Unsent)
 }
 func (m *SessionClose) decode(c *cursor) {
 	m.Conn, m.Expiry = c.uint(), c.uint()
-	c.flags(&m.Will)
+	c.flags(&m.Will, &m.NodeLost)
 	m.Unsent = c.uint()
 }
 

@@ -32,7 +32,7 @@ func (c *connection) disconnect(p mqtt.Packet) error {
 	c.state = stateLeaving
 	c.setTimer(closeTimeout)
 	c.await(func(*command.Result) { c.end() })
-	c.leave(m.Code != mqtt.Success, c.channel)
+	c.leave(command.SessionClose{Will: m.Code != mqtt.Success}, c.channel)
 	return nil
 }
 
@@ -69,7 +69,7 @@ func (c *connection) close(code mqtt.ReasonCode, text string) {
 		c.out.append(func(dst []byte) []byte { return m.Append(dst, c.version) })
 	}
 	c.state = stateClosing
-	c.leave(true, nil)
+	c.leave(command.SessionClose{Will: true, NodeLost: code == mqtt.ServerShuttingDown || code == mqtt.ServerBusy}, nil)
 	c.setTimer(closeTimeout)
 }
 
@@ -93,26 +93,26 @@ func (c *connection) lost(err error) {
 			c.close(e.Code, e.Text)
 			return
 		}
-		c.leave(true, nil)
+		c.leave(command.SessionClose{Will: true}, nil)
 	}
 	c.end()
 }
 
-// leave takes the session from the connection: it ends, or waits for the client. will says that the
-// client was lost. to takes the result, and may be nil.
-func (c *connection) leave(will bool, to command.Receiver) {
+// leave takes the session from the connection: it ends, or waits for the client. cmd has the
+// cause. to takes the result, and may be nil.
+func (c *connection) leave(cmd command.SessionClose, to command.Receiver) {
 	c.flushSettles()
 	c.saveProgress()
 	c.flow.Stop()
 	if c.known {
 		c.known = false
-		cmd := &command.SessionClose{Conn: c.s.ID, Expiry: c.expiry, Will: will}
+		cmd.Conn, cmd.Expiry = c.s.ID, c.expiry
 		// Before it has opened, this node does not know what earlier connections were sent. A copy
 		// of a retained message must not return to the queue, whose limits could drop it.
 		if c.opened && c.copies == 0 {
 			cmd.Unsent = c.channel.LastReceived() + 1
 		}
-		c.s.Proposer.Propose(cmd, to, uint64(session.NewToken(session.ForCall, 0)))
+		c.s.Proposer.Propose(&cmd, to, uint64(session.NewToken(session.ForCall, 0)))
 	}
 }
 
