@@ -13,7 +13,7 @@ func (v *VHost) actOnMessage(epoch uint64, c *command.MessageAction, r *command.
 		return err
 	}
 	if q.IsStream() {
-		return errNotByStreams("deleting or retrying a message", v.Name, c.Queue)
+		return errIsStream("delete or retry a message of", v.Name, c.Queue)
 	}
 	v.Meter.Charge(meter.Message, 1)
 	state, dying := q.StateOf(c.Sequence)

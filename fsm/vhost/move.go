@@ -26,7 +26,7 @@ func (v *VHost) move(epoch uint64, c *command.Move, r *command.Result) *command.
 		return err
 	}
 	if q.IsStream() {
-		return errNotByStreams("moving messages", v.Name, c.Queue)
+		return errIsStream("move messages from", v.Name, c.Queue)
 	}
 	if err := v.Limits.CheckArguments(c.Headers); err != nil {
 		return err

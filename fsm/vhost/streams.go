@@ -149,7 +149,13 @@ func checkFilter(v any, args wire.Table) string {
 	return ""
 }
 
-// errNotByStreams refuses a method that streams do not have.
+// errIsStream refuses an operator's action that would remove messages from a stream.
+func errIsStream(action, vhost, queue string) *command.Error {
+	return command.Refuse(command.NotImplemented, "cannot %s %s: it is a stream", action, queueText(vhost, queue))
+}
+
+// errNotByStreams refuses a method that streams do not have. The text is RabbitMQ's, with its
+// doubled word, and clients match it.
 func errNotByStreams(method, vhost, queue string) *command.Error {
 	return command.Refuse(command.NotImplemented, "%s not supported by stream queues %s", method, queueText(vhost, queue))
 }
