@@ -3,10 +3,12 @@ package node
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
 	"slices"
+	"sync"
 
 	"warren/fsm"
 	"warren/fsm/command"
@@ -137,6 +139,36 @@ func (s mqttState) MayMonitor(user string) (yes bool) {
 		yes = slices.Contains(u.Tags, "monitoring") || slices.Contains(u.Tags, "administrator")
 	})
 	return yes
+}
+
+func (s mqttState) MappedVHost(socket *session.Socket) (vhost string, certified bool) {
+	if socket.TLS != nil && s.n.certs != nil {
+		if name, err := s.n.certs.Login(*socket.TLS); err == nil {
+			vhost, certified = s.mapping(command.GlobalMQTTCertificates, &s.n.mqttByCertificate)[name], true
+		}
+	}
+	_, port, _ := net.SplitHostPort(socket.LocalAddr().String())
+	return cmp.Or(vhost, s.mapping(command.GlobalMQTTPorts, &s.n.mqttByPort)[port]), certified
+}
+
+// A vhostMapping caches a parsed global parameter, which may list every device of a fleet.
+type vhostMapping struct {
+	mu     sync.Mutex
+	value  string
+	vhosts map[string]string // replaced, never changed
+}
+
+func (s mqttState) mapping(name string, cache *vhostMapping) map[string]string {
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	var value string
+	s.n.replica.View(func(m *fsm.Machine) { value, _ = m.GlobalParameter(name) })
+	if value != cache.value {
+		cache.vhosts = nil
+		_ = json.Unmarshal([]byte(value), &cache.vhosts) // fails only if the parameter is not set
+	}
+	cache.value = value // the same pointer makes the next comparison cheap
+	return cache.vhosts
 }
 
 func (s mqttState) Limits() (v limit.Values) {

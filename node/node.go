@@ -74,22 +74,24 @@ type Node struct {
 
 	targetSize atomic.Int64 // how many nodes the cluster should have; 0: unknown
 
-	mqttTallies    map[mqtt.Version]*session.Tally // messages of MQTT clients
-	mqttStatistics *mqttStatistics
-	attempts       guard.AttemptLog
-	latencies      *observe.Latencies
-	alarms         *alarm.Exchange
-	monitor        *alarm.Monitor
-	duties         *leader.Duties
-	shovels        *leader.Shovels
-	emitter        *observe.Emitter
-	journal        *events.Journal
-	reads          *reads
-	behind         *behind
-	detector       *divergence.Detector
-	diverged       atomic.Pointer[quarantine] // nil unless the node has diverged
-	progress       *progress
-	diskMonitor    vfs.Monitor
+	mqttTallies       map[mqtt.Version]*session.Tally // messages of MQTT clients
+	mqttStatistics    *mqttStatistics
+	mqttByPort        vhostMapping
+	mqttByCertificate vhostMapping
+	attempts          guard.AttemptLog
+	latencies         *observe.Latencies
+	alarms            *alarm.Exchange
+	monitor           *alarm.Monitor
+	duties            *leader.Duties
+	shovels           *leader.Shovels
+	emitter           *observe.Emitter
+	journal           *events.Journal
+	reads             *reads
+	behind            *behind
+	detector          *divergence.Detector
+	diverged          atomic.Pointer[quarantine] // nil unless the node has diverged
+	progress          *progress
+	diskMonitor       vfs.Monitor
 
 	announcements chan events.Event // for the journals of the other nodes
 
@@ -214,7 +216,7 @@ func newNode(cfg Config, id string, node uuid.UUID) *Node {
 	n.shovels = leader.NewShovels(leader.ShovelsConfig{
 		Broker: broker{n}, Node: id, NodeName: cfg.NodeName, Version: cfg.Version, Grace: cfg.NodeGrace, Logger: n.log,
 		Budget: shovel.NewBudget(n.limits.Bytes, n.limits.ConnectionMemory), Reserve: n.reserveShovel,
-		LoopbackUsers: cfg.LoopbackUsers,
+		LoopbackUsers: cfg.LoopbackUsers, Reserved: cfg.MQTT.Reserved,
 	})
 	n.version.Store(1)
 	n.targetSize.Store(int64(cfg.Expect))

@@ -12,6 +12,7 @@ import (
 	"warren/fsm"
 	"warren/fsm/command"
 	"warren/node/status"
+	"warren/protocol/mqtt"
 )
 
 // setShovel sets a shovel, as the HTTP API does for an administrator on this machine.
@@ -139,5 +140,32 @@ func TestShovelHasItsAuthorsRights(t *testing.T) {
 		if (got.State == "running") != (c.refusal == "") || !strings.Contains(got.Reason, c.refusal) {
 			t.Errorf("%+v from %s: %s %q, want %q", c.author, c.uri, got.State, got.Reason, c.refusal)
 		}
+	}
+}
+
+// A message that the destination can never accept must not stop the messages behind it.
+func TestShovelDropsReservedKeys(t *testing.T) {
+	n := newTarget(t)
+	ch := n.channel()
+	_, err := ch.QueueDeclare("old", true, false, false, false, nil)
+	n.must(err)
+	n.must(ch.QueueBind("old", "", "amq.fanout", false, nil))
+	d := n.device(mqtt.Connect{})
+	d.subscribe("#", 1)
+	for _, mode := range []string{"on-confirm", "on-publish", "no-ack"} {
+		for _, key := range []string{"a", "$SYS.broker.connection.b.state", "b", "$SYS"} {
+			n.must(ch.Publish("amq.fanout", key, false, false, amqp.Publishing{}))
+		}
+		setShovel(t, n.Node, "s", `{"src-uri":"amqp://","src-queue":"old","dest-uri":"amqp://","dest-exchange":"amq.topic","reconnect-delay":0,"ack-mode":"`+mode+`"}`)
+		within(t, mode+": two of four messages are dropped", func() bool {
+			all := (broker{n.Node}).Shovels(t.Context())
+			return len(all) == 1 && all[0].State == "running" && all[0].Forwarded == 4 && all[0].Dropped == 2
+		})
+		d.wantTopics("a", "b")
+		n.do(&command.ParameterClear{VHost: "/", Component: "shovel", Name: "s"})
+		within(t, "the shovel has left its queue empty", func() bool {
+			q, err := ch.QueueDeclarePassive("old", true, false, false, false, nil)
+			return err == nil && q.Consumers+q.Messages == 0 && len((broker{n.Node}).Shovels(t.Context())) == 0
+		})
 	}
 }

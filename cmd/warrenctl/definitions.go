@@ -147,7 +147,8 @@ func (o *options) importCommand() *cobra.Command {
 			return err
 		}
 		var answer struct {
-			LeftOut []struct{ Kind, VHost, Name, Reason string } `json:"left_out"`
+			LeftOut  []struct{ Kind, VHost, Name, Reason string } `json:"left_out"`
+			Warnings []string
 		}
 		if err := decode(b, &answer); err != nil {
 			return err
@@ -158,6 +159,9 @@ func (o *options) importCommand() *cobra.Command {
 				of = fmt.Sprintf(" in vhost %q", l.VHost)
 			}
 			fmt.Fprintf(cmd.ErrOrStderr(), "Left out of %s: %q%s: %s\n", l.Kind, l.Name, of, l.Reason)
+		}
+		for _, w := range answer.Warnings {
+			fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %s.\n", w)
 		}
 		return nil
 	}

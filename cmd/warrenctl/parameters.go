@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 )
@@ -31,7 +32,8 @@ func (o *options) setParameterCommand() *cobra.Command {
 		Long: `Set a parameter of the vhost given by -p. VALUE is JSON. Use - to read it from standard input if it
 contains passwords, as URIs of shovels do: other users of the machine can see arguments.
 
-Components: shovel, federation-upstream, federation-upstream-set, operator_policy, vhost-limits.`,
+Components: shovel, federation-upstream, federation-upstream-set, operator_policy, vhost-limits.
+Federation parameters are stored but have no effect yet.`,
 		Args: cobra.ExactArgs(3),
 		RunE: o.run(func(ctx context.Context, cmd *cobra.Command, args []string) error {
 			text, shown := args[2], args[2]
@@ -47,7 +49,11 @@ Components: shovel, federation-upstream, federation-upstream-set, operator_polic
 			if err != nil {
 				return err
 			}
-			return noVHost(o.put(ctx, path("parameters", args[0], o.vhost, args[1]), object{"value": value}), o.vhost)
+			err = o.put(ctx, path("parameters", args[0], o.vhost, args[1]), object{"value": value})
+			if err == nil && strings.HasPrefix(args[0], "federation-") {
+				fmt.Fprintln(o.errs, "Warning: federation parameters are stored but have no effect yet; use shovels.")
+			}
+			return noVHost(err, o.vhost)
 		}),
 	}
 }

@@ -2,6 +2,8 @@ package main
 
 import (
 	"bytes"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -43,6 +45,20 @@ func TestParameters(t *testing.T) {
 	if want := `{"name":"rabbits"}`; f.body != want {
 		t.Errorf("sent %s, want %s", f.body, want)
 	}
+}
+
+func TestFederationWarnings(t *testing.T) {
+	f := newFake(t, answers{
+		"PUT /api/parameters/federation-upstream/%2F/u": {201, ""},
+		"POST /api/definitions":                         {200, `{"left_out":[],"warnings":["no effect"]}`},
+	})
+	f.expect(t, []string{"set_parameter", "-q", "federation-upstream", "u", `{}`}, 0, "",
+		"Warning: federation parameters are stored but have no effect yet; use shovels.\n")
+	file := filepath.Join(t.TempDir(), "definitions.json")
+	if err := os.WriteFile(file, []byte("{}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f.expect(t, []string{"import_definitions", "-q", file}, 0, "", "Warning: no effect.\n")
 }
 
 // TestParameterFromInput reads a value from the standard input, and shows it nowhere.

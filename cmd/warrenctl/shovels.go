@@ -30,7 +30,7 @@ var shovelStatus = list{
 		col("termination_reason", "reason"), col("last_changed", "timestamp"), col("node"),
 		col("source_protocol", "src_protocol"), col("destination_protocol", "dest_protocol"), col("blocked_status"),
 		col("src_queue"), col("src_exchange"), col("src_exchange_key"), col("dest_queue"), col("dest_exchange"), col("dest_exchange_key"),
-		col("remaining"), col("remaining_unacked"), col("pending"), col("forwarded"),
+		col("remaining"), col("remaining_unacked"), col("pending"), col("forwarded"), col("dropped"),
 	},
 	defaults: []string{"name", "vhost", "type", "state", "source", "destination", "termination_reason", "last_changed", "node", "remaining", "forwarded"},
 }

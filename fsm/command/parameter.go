@@ -18,6 +18,10 @@ const (
 	// GlobalEventVHost names the vhost that receives the events of the whole cluster. It is a JSON
 	// string as json.Marshal writes it, which is also a Go string literal.
 	GlobalEventVHost = "event_exchange_vhost"
+	// GlobalMQTTPorts and GlobalMQTTCertificates choose the vhosts of MQTT clients. They are JSON
+	// objects whose keys are listener ports, and login names in client certificates.
+	GlobalMQTTPorts        = "mqtt_port_to_vhost_mapping"
+	GlobalMQTTCertificates = "mqtt_default_vhosts"
 )
 
 // An Author is the user who set a parameter. What the parameter starts, such as a shovel, gets no

@@ -54,6 +54,8 @@ type ShovelsConfig struct {
 	Logger   *slog.Logger
 	// LoopbackUsers may only log in from this machine.
 	LoopbackUsers []string
+	// Reserved returns the refusal of a routing key with which no user may publish, or nil.
+	Reserved func(exchange, key []byte) *command.Error
 	// Budget and Reserve limit all shovels together: see shovel.Config.
 	Budget  *shovel.Budget
 	Reserve func(vhost string, memory int64, sockets int) (release func(), err error)
@@ -234,6 +236,9 @@ func (s *Shovels) workerConfig(node context.Context, k ShovelKey, author command
 		Position: func(vhost, queue string, initial any) (shovel.Position, error) {
 			return s.position(k, vhost, queue, initial)
 		},
+		Refuses: func(exchange, key string) bool {
+			return s.cfg.Reserved != nil && s.cfg.Reserved([]byte(exchange), []byte(key)) != nil
+		},
 	}
 	if !author.Administrator {
 		cfg.User, cfg.NoFiles = author.Name, true
@@ -308,7 +313,7 @@ func (s *Shovels) Status() []status.Shovel {
 			st.SrcURI, st.DestURI = w.Source, w.Destination
 			st.SrcProtocol, st.DestProtocol = r.parsed.Source.Protocol, r.parsed.Destination.Protocol
 			st.Ends = r.parsed.Ends()
-			st.Remaining, st.Forwarded, st.Pending = w.Remaining, w.Forwarded, w.Pending
+			st.Remaining, st.Forwarded, st.Dropped, st.Pending = w.Remaining, w.Forwarded, w.Dropped, w.Pending
 		}
 		all = append(all, st)
 	}

@@ -2633,8 +2633,9 @@ components:
       additionalProperties: false
     Imported:
       type: object
-      required: [left_out]
+      required: [left_out, warnings]
       properties:
+        warnings: {type: array, items: {type: string}, description: 'about objects that were imported but have no effect'}
         left_out:
           type: array
           items:
@@ -3590,6 +3591,7 @@ components:
         remaining: {oneOf: [{type: integer}, {type: string, enum: [unlimited]}], description: 'messages until it deletes itself'}
         remaining_unacked: {oneOf: [{type: integer}, {type: string, enum: [unlimited]}]}
         forwarded: {type: integer, description: 'messages since it was started here'}
+        dropped: {type: integer, description: 'messages among forwarded that were dropped because their key is below $SYS'}
         pending: {type: integer, description: 'messages without a confirm'}
       additionalProperties: false
     LogLevel:

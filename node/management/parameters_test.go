@@ -56,3 +56,27 @@ func TestGlobalParameters(t *testing.T) {
 	a.do("GET", "/api/global-parameters/cluster_name", "", 200, `{"value":"a \"name\""}`)
 	a.do("PUT", "/api/cluster-name", `{}`, 400, `{"reason":"[{key_missing,name}]"}`)
 }
+
+func TestMQTTVHostParameters(t *testing.T) {
+	a := newAPI(t)
+	const ports, names = "/api/global-parameters/mqtt_port_to_vhost_mapping", "/api/global-parameters/mqtt_default_vhosts"
+	for _, value := range []string{`null`, `"v"`, `["v"]`, `{"1883":1}`, `{"1883":""}`, `{"":"v"}`} {
+		a.do("PUT", ports, `{"value":`+value+`}`, 400, "")
+		a.do("PUT", names, `{"value":`+value+`}`, 400, "")
+	}
+	for _, port := range []string{"0", "65536", "01883", "+1883", "mqtt"} {
+		a.do("PUT", ports, `{"value":{"`+port+`":"v"}}`, 400, "")
+	}
+	a.do("PUT", ports, `{"value":[]}`, 201, "")
+	a.do("POST", "/api/definitions", `{"global_parameters":[{"name":"mqtt_port_to_vhost_mapping","value":[["1883","v"]]}]}`, 204, "")
+	a.do("GET", ports, "", 200, `{"value":{"1883":"v"}}`)
+}
+
+func TestFederationIsNotSilent(t *testing.T) {
+	a := newAPI(t)
+	a.do("POST", "/api/definitions", `{"parameters":[{"component":"federation-upstream","vhost":"/","name":"u","value":{"uri":"amqp://a"}}]}`,
+		200, `{"left_out":[],"warnings":["federation parameters are stored but have no effect yet; use shovels"]}`)
+	a.do("GET", "/api/parameters", "", 200, `[{"name":"u"}]`)
+	a.do("PUT", "/api/policies/%2F/p", `{"pattern":"","definition":{"federation-upstream":"u"}}`, 400, "")
+	a.do("PUT", "/api/policies/%2F/p", `{"pattern":"","definition":{"federation-upstream-set":"all"}}`, 400, "")
+}

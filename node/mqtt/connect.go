@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/base64"
@@ -104,10 +105,27 @@ func generatedClient() string {
 	return "auto-" + base64.RawURLEncoding.EncodeToString(random[:])
 }
 
-// login checks who the client is, and finds its vhost. A user name can begin with the vhost and a
-// colon, as in RabbitMQ.
+// login checks who the client is, and finds its vhost.
 func (c *connection) login(ctx context.Context, m *mqtt.Connect) error {
-	c.vhost = c.cfg.VHost
+	if err := c.authenticate(ctx, m); err != nil {
+		return err
+	}
+	if c.vhost == "" {
+		mapped, _ := c.cfg.State.MappedVHost(c.s.Socket) // authentication has brought the replica up to date
+		c.vhost = cmp.Or(mapped, c.cfg.VHost)
+	}
+	return nil
+}
+
+// mayNameVHost reports whether the user name can begin with a vhost and a colon. As in RabbitMQ,
+// such a prefix overrides the mappings only for clients without a certificate.
+func (c *connection) mayNameVHost() bool {
+	mapped, certified := c.cfg.State.MappedVHost(c.s.Socket)
+	return !certified || mapped == ""
+}
+
+// authenticate sets the user, and the vhost if the user name contains one.
+func (c *connection) authenticate(ctx context.Context, m *mqtt.Connect) error {
 	socket := c.s.Socket
 	m.HasUser = len(m.User) > 0 // many devices send empty fields if they have no login
 	if len(m.Password) > 0 && !m.HasUser {
@@ -125,7 +143,7 @@ func (c *connection) login(ctx context.Context, m *mqtt.Connect) error {
 		if c.user == "" {
 			return mqtt.Errorf(mqtt.BadUserNameOrPassword, "a user name is required")
 		}
-	} else if i := strings.LastIndexByte(c.user, ':'); i >= 0 && c.s.HasVHost(ctx, c.user[:i]) {
+	} else if i := strings.LastIndexByte(c.user, ':'); i >= 0 && c.s.HasVHost(ctx, c.user[:i]) && c.mayNameVHost() {
 		c.vhost, c.user = c.user[:i], c.user[i+1:]
 	}
 	return c.refuseLogin(c.s.Authenticate(c.user, password, socket.RemoteAddr()))

@@ -58,6 +58,9 @@ type State interface {
 	Unsettled(of command.Channel, after uint64, most int) ([]command.Effect, error)
 	// MayMonitor reports whether a user may see what concerns the whole node.
 	MayMonitor(user string) bool
+	// MappedVHost returns the vhost that global parameters assign to a client's certificate or else
+	// to its port, or "". certified reports whether the client has a certificate with a login name.
+	MappedVHost(socket *session.Socket) (vhost string, certified bool)
 	// Limits returns the limits in force.
 	Limits() limit.Values
 	// Connected reports whether a connection has the session of a client.

@@ -25,6 +25,7 @@ var errEnded = errors.New("the connection, the channel or the consumer has ended
 type link struct {
 	*Worker
 	src, dest *end
+	toLocal   bool        // dest is the broker that runs the shovel
 	trail     amqp.Table  // of x-shovelled
 	pending   chan flight // published; one for each message that is not acknowledged at the source, at most
 
@@ -37,7 +38,7 @@ type link struct {
 type flight struct {
 	tag     uint64                     // of its delivery
 	offset  int64                      // in the source, if that is a stream
-	confirm *amqp.DeferredConfirmation // nil in modes without confirms
+	confirm *amqp.DeferredConfirmation // nil in modes without confirms, and for dropped messages
 }
 
 // once connects and moves messages. It returns nil when all requested messages are moved.
@@ -62,6 +63,7 @@ func (w *Worker) once(ctx context.Context) error {
 		return err
 	}
 	defer l.dest.cut()
+	_, l.toLocal, _ = Inside(s.Destination.URIs[w.destURI], s.Destination.Protocol)
 	// This also ends calls that a side does not answer.
 	stop := context.AfterFunc(ctx, func() {
 		time.Sleep(endGrace)
@@ -326,13 +328,12 @@ func (l *link) publish(d *amqp.Delivery) error {
 	default:
 		exchange, key = first(exchange, to.Exchange), first(key, to.Key)
 	}
-	l.dest.socket.published.Add(1)
 	if l.shovel.AckMode == NoAck && l.position == nil {
 		if err := l.ack(1, d.DeliveryTag, false); err != nil {
 			return err
 		}
 	}
-	confirm, err := l.dest.ch.PublishWithDeferredConfirm(exchange, key, l.mandatory(), false, l.message(d))
+	confirm, err := l.send(exchange, key, d)
 	l.src.socket.held.release()
 	if err != nil {
 		return err
@@ -350,6 +351,20 @@ func (l *link) publish(d *amqp.Delivery) error {
 	}
 	l.moved(1)
 	return nil
+}
+
+// send publishes a message, or drops it if the destination can never accept it. A refusal would end
+// the link, and with it the queue of a shovel from an exchange.
+func (l *link) send(exchange, key string, d *amqp.Delivery) (confirm *amqp.DeferredConfirmation, err error) {
+	if !l.toLocal || l.cfg.Refuses == nil || !l.cfg.Refuses(exchange, key) {
+		l.dest.socket.published.Add(1)
+		return l.dest.ch.PublishWithDeferredConfirm(exchange, key, l.mandatory(), false, l.message(d))
+	}
+	if l.Status().Dropped == 0 {
+		l.log.Warn("shovel drops messages with a reserved routing key; further drops are only counted", "exchange", exchange, "key", key)
+	}
+	l.set(func(s *Status) { s.Dropped++ })
+	return confirm, err
 }
 
 // settle acknowledges confirmed messages, in order, until there are no more. It stores a

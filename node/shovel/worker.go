@@ -11,6 +11,9 @@ import (
 
 // Config is what New needs besides the shovel.
 type Config struct {
+	// Refuses reports whether the local broker refuses every message with a routing key. The shovel
+	// drops such messages, because no retry can succeed. It may be nil.
+	Refuses func(exchange, key string) bool
 	// Local connects to the broker that runs the shovel; a connection as the shovel's author needs no
 	// password. If it is nil, URIs without a host lead to this machine.
 	Local func(asAuthor bool) (net.Conn, error)
@@ -51,6 +54,7 @@ type Status struct {
 	Source, Destination string // URIs, redacted; empty before the first connection
 	Remaining           int64  // messages still to move; Never: no end is set
 	Forwarded           uint64 // messages that are acknowledged at the source
+	Dropped             uint64 // messages among Forwarded that Config.Refuses
 	Pending             int    // messages published and not yet confirmed
 	Changed             time.Time
 }

@@ -96,7 +96,7 @@ type Shovel struct {
 	SrcProtocol, DestProtocol string
 	Ends                      map[string]string // queues and exchanges, by the keys of the parameter
 	Remaining                 int64             // messages still to move; below 0: no end is set
-	Forwarded                 uint64            // messages
+	Forwarded, Dropped        uint64            // messages
 	Pending                   int               // messages
 	Changed                   time.Time         // when the state did
 }

@@ -26,6 +26,8 @@ type importing struct {
 	*call
 	seen map[[sha256.Size / 2]byte]struct{} // digests of kind, vhost and name of queues and exchanges
 
+	warnings []string // about objects that were imported
+
 	mu       sync.Mutex
 	left     []leftOut
 	unlisted int // objects that were left out beyond maxLeftOut
@@ -91,14 +93,14 @@ func (c *call) importDefinitions() error {
 	if err := c.DecodeLarge(request.MaxLargeBody, request.MaxDefinitionValues, &body); err != nil {
 		return err
 	}
-	left, err := c.importFile(body, vhost)
+	i, err := c.importFile(body, vhost)
 	switch {
 	case err != nil:
 		return err
-	case len(left) == 0:
+	case len(i.left) == 0 && len(i.warnings) == 0:
 		return c.NoContent()
 	}
-	return c.OK(object{"left_out": left})
+	return c.OK(object{"left_out": append([]leftOut{}, i.left...), "warnings": request.NonNil(i.warnings)})
 }
 
 // Import declares what a file of definitions holds, as POST /api/definitions does. It waits for a
@@ -140,7 +142,7 @@ type declaration struct {
 }
 
 // importFile parses the whole file before it proposes anything.
-func (c *call) importFile(body map[string]json.RawMessage, vhost string) ([]leftOut, error) {
+func (c *call) importFile(body map[string]json.RawMessage, vhost string) (*importing, error) {
 	i := &importing{call: c, seen: make(map[[sha256.Size / 2]byte]struct{})}
 	steps := make([][]declaration, len(definitionKinds))
 	commands := 0
@@ -184,7 +186,7 @@ func (c *call) importFile(body map[string]json.RawMessage, vhost string) ([]left
 	if i.unlisted > 0 {
 		i.left = append(i.left, leftOut{Kind: "definitions", Reason: fmt.Sprintf("%d more objects were left out", i.unlisted)})
 	}
-	return i.left, nil
+	return i, nil
 }
 
 // eachItem calls f with each item of a section, which is valid JSON or missing. The items are slices

@@ -45,6 +45,10 @@ func parseParameter(c *importing, raw json.RawMessage, vhost string) (command.Co
 		c.Log.Warn("imported parameter is unknown or invalid; warrenctl set_parameter shows the reason",
 			"component", p.Component, "name", p.Name, "vhost", p.VHost)
 	}
+	if ofFederation(p.Component) && c.warnings == nil {
+		c.Log.Warn(noFederation)
+		c.warnings = []string{noFederation}
+	}
 	cmd := &command.ParameterPut{VHost: p.VHost, Component: p.Component, Name: p.Name, Value: compact(p.Value), Author: c.Author()}
 	if p.Author != "" {
 		cmd.Author = command.Author{Name: p.Author}

@@ -205,10 +205,18 @@ func (c *call) putParameter() error {
 		if err := c.mayShovel(p); err != nil {
 			return err
 		}
+		if ofFederation(p.Component) {
+			c.Log.Warn(noFederation, "component", p.Component, "name", p.Name, "vhost", p.VHost)
+		}
 	}
 	_, missing := c.findParameter()
 	return c.DoPut(cmd, missing == nil)
 }
+
+// noFederation is the warning about parameters for which ofFederation is true.
+const noFederation = "federation parameters are stored but have no effect yet; use shovels"
+
+func ofFederation(component string) bool { return strings.HasPrefix(component, "federation-") }
 
 // mayChange requires an administrator for limits and operator policies, as their own routes do.
 func (c *call) mayChange(component string) error {
@@ -348,7 +356,32 @@ func globalCommand(name string, value json.RawMessage) (command.Command, error) 
 		}
 		value, _ = json.Marshal(kind)
 	}
+	if name == command.GlobalMQTTPorts || name == command.GlobalMQTTCertificates {
+		var err error
+		if value, err = vhostMapping(name, value); err != nil {
+			return nil, err
+		}
+	}
 	return &command.GlobalParameterPut{Name: name, Value: compact(value)}, checkGlobal(name, value)
+}
+
+// vhostMapping checks a parameter that chooses the vhosts of MQTT clients, and returns it as an
+// object. The vhosts need not exist yet: an import creates them later.
+func vhostMapping(name string, value json.RawMessage) (json.RawMessage, error) {
+	var mapping settings
+	if json.Unmarshal(value, &mapping) != nil || mapping == nil {
+		return nil, request.BadRequest("%s must be a JSON object whose values are vhost names", name)
+	}
+	for key, v := range mapping {
+		if vhost, _ := v.(string); vhost == "" || key == "" {
+			return nil, request.BadRequest("%s: entry %q needs a key, and a vhost name as its value", name, abridge(key))
+		}
+		port, _ := strconv.ParseUint(key, 10, 16)
+		if name == command.GlobalMQTTPorts && (port == 0 || strconv.FormatUint(port, 10) != key) {
+			return nil, request.BadRequest("%s: key %q must be a port from 1 to 65535", name, abridge(key))
+		}
+	}
+	return json.Marshal(mapping)
 }
 
 // checkGlobal checks the global parameters that the broker itself uses.

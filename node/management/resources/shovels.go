@@ -48,7 +48,7 @@ func shovelObject(s *status.Shovel) object {
 		if s.Remaining >= 0 {
 			o["remaining"], o["remaining_unacked"] = s.Remaining, max(0, s.Remaining-int64(s.Pending))
 		}
-		o["forwarded"], o["pending"] = s.Forwarded, s.Pending
+		o["forwarded"], o["dropped"], o["pending"] = s.Forwarded, s.Dropped, s.Pending
 	}
 	return o
 }

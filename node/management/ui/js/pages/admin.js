@@ -84,6 +84,7 @@ export function parametersPage(context) {
     async run(v) {
       await api.put(["parameters", v.component, v.vhost, v.name], { value: parseJSON(v.value, "The value") });
       say("Parameter set.");
+      if (v.component.startsWith("federation-")) say("Federation parameters are stored but have no effect yet; use shovels.", "bad");
       await context.refresh();
     },
   });
@@ -131,6 +132,7 @@ export function definitionsPage() {
     },
   });
   const file = h("input", { type: "file", id: "definitions-file", accept: ".json,application/json", required: true });
+  const notes = h("div", { role: "status" });
   const load = form({
     label: "Import definitions",
     action: "Import…",
@@ -160,9 +162,14 @@ export function definitionsPage() {
         ],
       });
       if (!yes) return;
-      await api.post(pathOf(v.into), all);
+      const answer = await api.post(pathOf(v.into), all);
       setVHosts((await api.get(["vhosts"], { columns: "name" })).map((o) => o.name));
       say("Definitions imported.");
+      fill(
+        notes,
+        ...(answer?.warnings ?? []).map((w) => h("p", {}, `Warning: ${w}.`)),
+        ...(answer?.left_out ?? []).map((l) => h("p", {}, `Left out of ${l.kind}: “${l.name ?? ""}”${l.vhost ? ` in ${l.vhost}` : ""}: ${l.reason}`)),
+      );
     },
   });
   return adminPage("definitions", "Definitions", [
@@ -174,7 +181,7 @@ export function definitionsPage() {
         h("p", { class: "muted" }, "A JSON file in RabbitMQ’s format, without messages. It contains password hashes: keep it secret."),
         save.element,
       ),
-      card("Import", h("p", { class: "muted" }, "Accepts files from RabbitMQ too."), load.element),
+      card("Import", h("p", { class: "muted" }, "Accepts files from RabbitMQ too."), load.element, notes),
     ),
     card("Backup with messages", h("p", {}, "To back up the cluster with all its messages, run ", h("code", {}, "warrenctl backup FILE"), ".")),
   ]);

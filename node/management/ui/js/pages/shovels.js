@@ -82,6 +82,7 @@ export function shovelPage(context) {
             ["From", end(s, "src")],
             ["To", end(s, "dest")],
             ["Moved since it connected", number(s.forwarded)],
+            ["Dropped ($SYS keys)", number(s.dropped)],
             ["In flight", number(s.pending)],
             ["Left", left(s)],
           ]),
