@@ -44,6 +44,8 @@ func (m *Machine) applyToParameters(cmd command.Command, r *command.Result) bool
 		r.Err = m.putParameter(c)
 	case *command.ParameterClear:
 		r.Err = m.clearParameter(c)
+	case *command.BookmarkStore:
+		r.Err = m.storeBookmark(c)
 	case *command.GlobalParameterPut:
 		if m.shared.Resumed() {
 			m.awaitGlobal(c.Name)
@@ -80,7 +82,7 @@ func (m *Machine) putParameter(c *command.ParameterPut) *command.Error {
 		return errVHostMissing(c.VHost)
 	}
 	key := parameterKey{c.Component, c.Name}
-	p := Parameter{c.Component, c.Name, c.Value, c.Author}
+	p := Parameter{c.Component, c.Name, c.Value, c.Author, v.parameters[key].Bookmark}
 	growth := p.memory()
 	if old, ok := v.parameters[key]; ok {
 		growth -= old.memory()
@@ -111,11 +113,40 @@ func (m *Machine) clearParameter(c *command.ParameterClear) *command.Error {
 	return nil
 }
 
+// storeBookmark emits no event and counts as no change of parameters: a shovel stores a bookmark
+// for each batch of confirms.
+func (m *Machine) storeBookmark(c *command.BookmarkStore) *command.Error {
+	v := m.vhosts[c.VHost]
+	if v == nil {
+		return errVHostMissing(c.VHost)
+	}
+	key := parameterKey{c.Component, c.Name}
+	p, ok := v.parameters[key]
+	if !ok {
+		return errNoParameter()
+	}
+	if c.Bookmark != (command.Bookmark{}) && p.Bookmark != c.Previous {
+		return command.Refuse(command.ResourceLocked, "the bookmark has changed")
+	}
+	p.Bookmark = c.Bookmark
+	v.parameters[key] = p
+	return nil
+}
+
+// Bookmark returns the bookmark of a parameter, or the zero value.
+func (m *Machine) Bookmark(vhost, component, name string) (b command.Bookmark) {
+	if v := m.vhosts[vhost]; v != nil {
+		b = v.parameters[parameterKey{component, name}].Bookmark
+	}
+	return b
+}
+
 // A Parameter is a runtime parameter. A global one has no Component and no Author.
 type Parameter struct {
 	Component, Name string
 	Value           string // JSON
 	Author          command.Author
+	Bookmark        command.Bookmark
 }
 
 // Parameters returns the parameters of a vhost by component and name; none for an unknown vhost.
@@ -199,6 +230,10 @@ func laterParameters(vhost string, parameters map[parameterKey]Parameter) encodi
 			w.String(p.Value)
 			w.String(p.Author.Name)
 			w.Flags(p.Author.Administrator, p.Author.Loopback)
+			w.Uint(p.Bookmark.Source)
+			w.Uint(p.Bookmark.Digest)
+			w.Uint(uint64(p.Bookmark.Next))
+			w.Uint(uint64(p.Bookmark.End))
 		}
 	}
 }
@@ -208,6 +243,7 @@ func readParameters(l *loader, r *encoding.Reader) {
 		vhost, key, value := r.String(), parameterKey{r.String(), r.String()}, r.String()
 		name, flags := r.String(), r.Flags(3)
 		author := command.Author{Name: name, Administrator: flags&1 != 0, Loopback: flags&2 != 0}
+		bookmark := command.Bookmark{Source: r.Uint(), Digest: r.Uint(), Next: int64(r.Uint()), End: int64(r.Uint())}
 		v := l.vhosts[vhost]
 		if r.Err() != nil {
 			return
@@ -220,7 +256,7 @@ func readParameters(l *loader, r *encoding.Reader) {
 			r.Fail("parameter %q comes twice", key.name)
 			return
 		}
-		p := Parameter{key.component, key.name, value, author}
+		p := Parameter{key.component, key.name, value, author, bookmark}
 		v.Account.AddEntities(p.memory())
 		v.parameters[key] = p
 	}

@@ -19,6 +19,7 @@ type shovelled struct {
 	DestURI                                string `json:"dest_uri"`
 	SrcQueue                               string `json:"src_queue"`
 	Forwarded, Pending                     int
+	SrcOffset                              *int `json:"src_offset"`
 	Remaining                              any
 }
 

@@ -17,7 +17,7 @@ import (
 )
 
 func (o *options) shovelCommands() []*cobra.Command {
-	return []*cobra.Command{o.restartShovelCommand(), o.deleteShovelCommand(), o.shovelCommand()}
+	return []*cobra.Command{o.restartShovelCommand(), o.resetShovelOffsetCommand(), o.deleteShovelCommand(), o.shovelCommand()}
 }
 
 var shovelStatus = list{
@@ -30,7 +30,7 @@ var shovelStatus = list{
 		col("termination_reason", "reason"), col("last_changed", "timestamp"), col("node"),
 		col("source_protocol", "src_protocol"), col("destination_protocol", "dest_protocol"), col("blocked_status"),
 		col("src_queue"), col("src_exchange"), col("src_exchange_key"), col("dest_queue"), col("dest_exchange"), col("dest_exchange_key"),
-		col("remaining"), col("remaining_unacked"), col("pending"), col("forwarded"), col("dropped"),
+		col("remaining"), col("remaining_unacked"), col("pending"), col("forwarded"), col("dropped"), col("src_offset"),
 	},
 	defaults: []string{"name", "vhost", "type", "state", "source", "destination", "termination_reason", "last_changed", "node", "remaining", "forwarded"},
 }
@@ -39,6 +39,14 @@ func (o *options) restartShovelCommand() *cobra.Command {
 	return o.command("restart_shovel NAME", "Reconnect a shovel", cobra.ExactArgs(1), func(ctx context.Context, args []string) error {
 		o.banner("Restarting dynamic Shovel %s in virtual host %s ...", args[0], o.vhost)
 		return nameMissing(o.remove(ctx, path("shovels", "vhost", o.vhost, args[0], "restart")),
+			"Shovel '%s' does not exist in virtual host '%s'", args[0], o.vhost)
+	})
+}
+
+func (o *options) resetShovelOffsetCommand() *cobra.Command {
+	return o.command("reset_shovel_offset NAME", "Make a shovel from a remote stream start again at its x-stream-offset", cobra.ExactArgs(1), func(ctx context.Context, args []string) error {
+		o.banner("Resetting the offset of shovel %s in vhost %s ...", args[0], o.vhost)
+		return nameMissing(o.remove(ctx, path("shovels", "vhost", o.vhost, args[0], "offset")),
 			"Shovel '%s' does not exist in virtual host '%s'", args[0], o.vhost)
 	})
 }

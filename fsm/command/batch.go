@@ -279,6 +279,7 @@ var makers = [...]func() Command{
 	KindMessageAction:        func() Command { return new(MessageAction) },
 	KindEmit:                 func() Command { return new(Emit) },
 	KindParameterPut:         func() Command { return new(ParameterPut) },
+	KindBookmarkStore:        func() Command { return new(BookmarkStore) },
 	KindParameterClear:       func() Command { return new(ParameterClear) },
 	KindGlobalParameterPut:   func() Command { return new(GlobalParameterPut) },
 	KindGlobalParameterClear: func() Command { return new(GlobalParameterClear) },

@@ -68,6 +68,7 @@ func samples() []Command {
 		&MessageAction{VHost: "v", Queue: "q", QueueID: 7, Sequence: math.MaxUint64, Retry: true, Target: "t"},
 		&Emit{VHost: "v", Exchange: "x", Key: []byte("k"), Properties: []byte{0, 0}, Body: []byte("body")},
 		&ParameterPut{VHost: "v", Component: "c", Name: "n", Value: "{}", Author: Author{Name: "a", Loopback: true}},
+		&BookmarkStore{VHost: "v", Component: "c", Name: "n", Bookmark: Bookmark{1, 2, -1, 4}, Previous: Bookmark{5, 6, 7, 8}},
 		&ParameterClear{VHost: "v", Component: "c", Name: "n"},
 		&GlobalParameterPut{Name: "n", Value: "1", IfMissing: true},
 		&GlobalParameterClear{Name: "n"},

@@ -6,6 +6,7 @@ const (
 	KindParameterClear       Kind = 43
 	KindGlobalParameterPut   Kind = 44
 	KindGlobalParameterClear Kind = 45
+	KindBookmarkStore        Kind = 102
 )
 
 // Names of global parameters that the broker itself knows.
@@ -45,6 +46,20 @@ type ParameterClear struct {
 	VHost, Component, Name string
 }
 
+// A Bookmark is the progress of what a parameter has started: see shovel.Bookmark. It survives
+// changes of the parameter, and is deleted with it. The machine only compares bookmarks.
+type Bookmark struct {
+	Source, Digest uint64
+	Next, End      int64
+}
+
+// BookmarkStore replaces the bookmark of a parameter. It is refused with ResourceLocked if the
+// present bookmark is not Previous. Storing the zero Bookmark needs no Previous.
+type BookmarkStore struct {
+	VHost, Component, Name string
+	Bookmark, Previous     Bookmark
+}
+
 // GlobalParameterPut sets a parameter of the whole cluster.
 type GlobalParameterPut struct {
 	Name      string
@@ -57,6 +72,7 @@ type GlobalParameterClear struct{ Name string }
 
 func (*ParameterPut) Kind() Kind         { return KindParameterPut }
 func (*ParameterClear) Kind() Kind       { return KindParameterClear }
+func (*BookmarkStore) Kind() Kind        { return KindBookmarkStore }
 func (*GlobalParameterPut) Kind() Kind   { return KindGlobalParameterPut }
 func (*GlobalParameterClear) Kind() Kind { return KindGlobalParameterClear }
 
@@ -73,6 +89,21 @@ func (m *ParameterClear) Append(dst []byte) []byte {
 	return appendStrings(dst, m.VHost, m.Component, m.Name)
 }
 func (m *ParameterClear) decode(c *cursor) { c.strings(&m.VHost, &m.Component, &m.Name) }
+
+func (m *BookmarkStore) Append(dst []byte) []byte {
+	dst = appendStrings(dst, m.VHost, m.Component, m.Name)
+	for _, b := range [...]Bookmark{m.Bookmark, m.Previous} {
+		dst = appendUint(appendUint(dst, b.Source), b.Digest)
+		dst = appendUint(appendUint(dst, uint64(b.Next)), uint64(b.End))
+	}
+	return dst
+}
+func (m *BookmarkStore) decode(c *cursor) {
+	c.strings(&m.VHost, &m.Component, &m.Name)
+	for _, b := range [...]*Bookmark{&m.Bookmark, &m.Previous} {
+		*b = Bookmark{c.uint(), c.uint(), int64(c.uint()), int64(c.uint())}
+	}
+}
 
 func (m *GlobalParameterPut) Append(dst []byte) []byte {
 	return appendFlags(appendStrings(dst, m.Name, m.Value), m.IfMissing)

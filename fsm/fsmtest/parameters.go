@@ -18,6 +18,11 @@ var parameterMakers = map[string]func(l *line) command.Command{
 	"clear-parameter": func(l *line) command.Command {
 		return &command.ParameterClear{VHost: l.vhost(), Component: l.word(), Name: l.word()}
 	},
+	"store-bookmark": func(l *line) command.Command {
+		return &command.BookmarkStore{
+			VHost: l.vhost(), Component: l.word(), Name: l.word(), Bookmark: bookmark(l.number()), Previous: bookmark(l.option("previous", 0)),
+		}
+	},
 	"put-global": func(l *line) command.Command {
 		return &command.GlobalParameterPut{Name: l.word(), Value: l.word(), IfMissing: l.flag("if-missing")}
 	},
@@ -27,9 +32,17 @@ var parameterMakers = map[string]func(l *line) command.Command{
 	"clear-global": func(l *line) command.Command { return &command.GlobalParameterClear{Name: l.word()} },
 }
 
+// bookmark returns a bookmark whose fields differ, or the zero value for 0.
+func bookmark(n uint64) command.Bookmark {
+	return command.Bookmark{Source: n, Digest: 2 * n, Next: -int64(n), End: 3 * int64(n)}
+}
+
 func dumpParameters(b *strings.Builder, all []fsm.Parameter, what string) {
 	for _, p := range all {
 		fmt.Fprintf(b, "%s %s/%s = %s\n", what, p.Component, p.Name, p.Value)
+		if p.Bookmark != (command.Bookmark{}) {
+			fmt.Fprintf(b, "    bookmark %v\n", p.Bookmark)
+		}
 	}
 }
 
@@ -47,7 +60,11 @@ func (g *Generator) parameter() command.Command {
 			limit.OfflineQoS0, limit.OfflineMessages, limit.QoS0Messages}
 		return &command.GlobalParameterPut{Name: limit.All[low[g.r.IntN(len(low))]].Name, Value: g.pick("1", "1", "3")}
 	}
-	switch g.r.IntN(4) {
+	switch g.r.IntN(5) {
+	case 4:
+		return &command.BookmarkStore{
+			VHost: g.vhost(), Component: component, Name: name, Bookmark: bookmark(g.r.Uint64N(3)), Previous: bookmark(g.r.Uint64N(2)),
+		}
 	case 0:
 		return &command.ParameterClear{VHost: g.vhost(), Component: component, Name: name}
 	case 1:

@@ -17,7 +17,7 @@ const (
 	Consumer   = 512
 	Channel    = 640 // with consumers
 	Session    = 768 // of an MQTT client
-	Parameter  = 224
+	Parameter  = 288
 	Cache      = 1024 // an empty deduplication cache
 	CacheValue = 80
 	// StoredOffset is a position in a stream, without its name.

@@ -61,18 +61,15 @@ func (s *Shovels) position(k ShovelKey, vhost, queue string, initial any) (shove
 		if start, err = streams.Locate(p.broker.View, vhost, queue, initial, now); err != nil {
 			return nil, err
 		}
-	} else if start < info.First {
-		s.cfg.Logger.Warn("retention removed messages before the shovel moved them",
-			"vhost", k.VHost, "shovel", k.Name, "stream", queue, "messages", info.First-start)
+		start = max(start, info.First)
 	}
-	start = min(max(start, info.First), 1<<62)
-	p.start, p.backlog = int64(start), int(info.Next-min(start, info.Next))
+	p.start, p.backlog = int64(min(start, 1<<62)), int(info.Next-min(max(start, info.First), info.Next))
 	return p, nil
 }
 
 func (p *position) Start() (offset int64, backlog int) { return p.start, p.backlog }
 
-func (p *position) Store(ctx context.Context, offset int64) error {
+func (p *position) Store(ctx context.Context, offset int64, _ uint64) error {
 	c := p.write
 	c.Offset = offset
 	r, err := p.broker.Propose(ctx, &c)
@@ -98,4 +95,29 @@ func (p *position) Check() (err error) {
 		}
 	})
 	return err
+}
+
+// bookmarks implements shovel.Bookmarks with the bookmark of the shovel's parameter.
+type bookmarks struct {
+	broker Broker
+	key    ShovelKey
+}
+
+func (b bookmarks) Load() (stored shovel.Bookmark) {
+	b.broker.View(func(m *fsm.Machine) { stored = shovel.Bookmark(m.Bookmark(b.key.VHost, shovelComponent, b.key.Name)) })
+	return stored
+}
+
+func (b bookmarks) Swap(ctx context.Context, previous, next shovel.Bookmark) error {
+	r, err := b.broker.Propose(ctx, &command.BookmarkStore{
+		VHost: b.key.VHost, Component: shovelComponent, Name: b.key.Name,
+		Bookmark: command.Bookmark(next), Previous: command.Bookmark(previous),
+	})
+	switch {
+	case err != nil || r.Err == nil:
+		return err
+	case r.Err.Code == command.ResourceLocked:
+		return shovel.ErrOffsetChanged
+	}
+	return r.Err
 }

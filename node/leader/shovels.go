@@ -151,6 +151,7 @@ func (s *Shovels) wanted() map[ShovelKey]fsm.Parameter {
 			for _, vhost := range some {
 				for _, p := range m.Parameters(vhost) {
 					if p.Component == shovelComponent {
+						p.Bookmark = command.Bookmark{} // progress is not an edit
 						all[ShovelKey{vhost, p.Name}] = p
 					}
 				}
@@ -232,7 +233,7 @@ func (s *Shovels) workerConfig(node context.Context, k ShovelKey, author command
 	cfg := shovel.Config{
 		Local: func(asAuthor bool) (net.Conn, error) { return s.cfg.Broker.Connect(node, author, asAuthor) },
 		Type:  "dynamic", Cluster: s.cfg.Broker.ClusterName(), Version: s.cfg.Version, Logger: s.cfg.Logger,
-		Budget: s.cfg.Budget, Reserve: s.cfg.Reserve,
+		Budget: s.cfg.Budget, Reserve: s.cfg.Reserve, Bookmarks: bookmarks{s.cfg.Broker, k},
 		Position: func(vhost, queue string, initial any) (shovel.Position, error) {
 			return s.position(k, vhost, queue, initial)
 		},
@@ -314,6 +315,7 @@ func (s *Shovels) Status() []status.Shovel {
 			st.SrcProtocol, st.DestProtocol = r.parsed.Source.Protocol, r.parsed.Destination.Protocol
 			st.Ends = r.parsed.Ends()
 			st.Remaining, st.Forwarded, st.Dropped, st.Pending = w.Remaining, w.Forwarded, w.Dropped, w.Pending
+			st.Offset = w.Offset
 		}
 		all = append(all, st)
 	}

@@ -1972,6 +1972,18 @@ paths:
         "401": {$ref: '#/components/responses/Unauthorized'}
         "404": {$ref: '#/components/responses/NotFound'}
         "503": {$ref: '#/components/responses/Unavailable'}
+  /shovels/vhost/{vhost}/{name}/offset:
+    parameters: [{$ref: '#/components/parameters/vhost'}, {$ref: '#/components/parameters/name'}]
+    delete:
+      tags: [Policies]
+      operationId: deleteShovelsVhostVhostNameOffset
+      summary: Deletes a shovel's offset in a remote stream, so that it starts at x-stream-offset
+      responses:
+        "204": {description: Done}
+        "400": {$ref: '#/components/responses/BadRequest'}
+        "401": {$ref: '#/components/responses/Unauthorized'}
+        "404": {$ref: '#/components/responses/NotFound'}
+        "503": {$ref: '#/components/responses/Unavailable'}
   /global-parameters:
     get:
       tags: [Policies]
@@ -3593,6 +3605,7 @@ components:
         forwarded: {type: integer, description: 'messages since it was started here'}
         dropped: {type: integer, description: 'messages among forwarded that were dropped because their key is below $SYS'}
         pending: {type: integer, description: 'messages without a confirm'}
+        src_offset: {type: integer, description: 'stored offset in the source stream: that of the last moved message'}
       additionalProperties: false
     LogLevel:
       type: object

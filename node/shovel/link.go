@@ -30,14 +30,16 @@ type link struct {
 	pending   chan flight // published; one for each message that is not acknowledged at the source, at most
 
 	alive    context.Context  // ends with the sockets, endGrace after the shovel was stopped
-	position Position         // nil unless the source is a local stream
+	position Position         // nil unless the source is a stream
 	checks   <-chan time.Time // when to check the position
+	cursor                    // of forward
 }
 
 // A flight is a message on its way to the destination.
 type flight struct {
 	tag     uint64                     // of its delivery
 	offset  int64                      // in the source, if that is a stream
+	digest  uint64                     // if the source is a remote stream
 	confirm *amqp.DeferredConfirmation // nil in modes without confirms, and for dropped messages
 }
 
@@ -288,6 +290,8 @@ func (l *link) forward(ctx context.Context, deliveries <-chan amqp.Delivery, dow
 		select {
 		case <-ctx.Done():
 			return nil
+		case <-l.overdue:
+			return fmt.Errorf("the source stream delivered nothing at the stored offset for %v: %w", resumeLimit, errRedeclared)
 		case d, ok = <-deliveries:
 		}
 		if ctx.Err() != nil {
@@ -295,6 +299,15 @@ func (l *link) forward(ctx context.Context, deliveries <-chan amqp.Delivery, dow
 		}
 		if !ok {
 			return l.why(down, errEnded)
+		}
+		if moved, err := l.follow(&d); err != nil {
+			return err
+		} else if moved {
+			l.src.socket.held.release()
+			if err := l.ack(1, d.DeliveryTag, false); err != nil {
+				return l.why(down, err)
+			}
+			continue
 		}
 		if err := l.publish(&d); err != nil {
 			return l.why(down, err)
@@ -318,7 +331,7 @@ func (l *link) why(down <-chan error, otherwise error) error {
 }
 
 // publish sends a message to the destination, and acknowledges it at once in modes without
-// confirms. Messages of a local stream always go through settle, which stores offsets in batches.
+// confirms. Messages of a stream always go through settle, which stores offsets in batches.
 func (l *link) publish(d *amqp.Delivery) error {
 	exchange, key := d.Exchange, d.RoutingKey
 	to := &l.shovel.Destination
@@ -340,9 +353,8 @@ func (l *link) publish(d *amqp.Delivery) error {
 	}
 	switch {
 	case l.shovel.AckMode == OnConfirm || l.position != nil:
-		offset, _ := d.Headers[offsetField].(int64)
 		l.set(func(s *Status) { s.Pending++ })
-		l.pending <- flight{d.DeliveryTag, offset, confirm} // never blocks: the prefetch limits what the source sends
+		l.pending <- flight{d.DeliveryTag, l.next - 1, l.digest, confirm} // never blocks: the prefetch limits what the source sends
 		return nil
 	case l.shovel.AckMode == OnPublish:
 		if err := l.ack(1, d.DeliveryTag, false); err != nil {
@@ -401,7 +413,7 @@ func (l *link) settle(down <-chan error) error {
 			}
 		}
 		if n > 0 {
-			if err := l.storePosition(last.offset); err != nil {
+			if err := l.storePosition(last.offset, last.digest); err != nil {
 				return err
 			}
 			if err := l.ack(n, last.tag, true); err != nil {

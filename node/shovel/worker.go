@@ -29,9 +29,11 @@ type Config struct {
 	// Reserve is asked for the memory and the descriptors of each connection attempt; may be nil.
 	Reserve func(vhost string, memory int64, sockets int) (release func(), err error)
 	// Position returns the shovel's position in a queue of the broker that runs it, or nil if the queue
-	// is not a stream. initial is the value of x-stream-offset, or nil. If Position is nil, the shovel
-	// stores no offsets.
+	// is not a stream. initial is the value of x-stream-offset, or nil.
 	Position func(vhost, queue string, initial any) (Position, error)
+	// Bookmarks keeps the position in a remote stream. Without it and Position, the shovel stores no
+	// offsets.
+	Bookmarks Bookmarks
 
 	Type    string // for x-shovelled: dynamic
 	Cluster string // for x-shovelled
@@ -56,6 +58,7 @@ type Status struct {
 	Forwarded           uint64 // messages that are acknowledged at the source
 	Dropped             uint64 // messages among Forwarded that Config.Refuses
 	Pending             int    // messages published and not yet confirmed
+	Offset              *int64 // stored for the source stream; nil: none
 	Changed             time.Time
 }
 
@@ -64,8 +67,7 @@ type Worker struct {
 	shovel          *Shovel
 	cfg             Config
 	log             *slog.Logger
-	srcURI, destURI int  // which worked last
-	fromStream      bool // the source has been a local stream
+	srcURI, destURI int // which worked last
 
 	mu     sync.Mutex
 	status Status

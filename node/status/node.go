@@ -98,5 +98,6 @@ type Shovel struct {
 	Remaining                 int64             // messages still to move; below 0: no end is set
 	Forwarded, Dropped        uint64            // messages
 	Pending                   int               // messages
+	Offset                    *int64            // stored for the source stream; nil: none
 	Changed                   time.Time         // when the state did
 }

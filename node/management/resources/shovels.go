@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"warren/fsm"
 	"warren/fsm/command"
 	"warren/node/management/request"
 	"warren/node/shovel"
@@ -20,6 +21,7 @@ func shovelRoutes(h handlers) []request.Route {
 		h.Handle(http.MethodGet, "shovels/vhost/{vhost}/{name}", (*call).shovel),
 		h.Handle(http.MethodDelete, "shovels/vhost/{vhost}/{name}", (*call).deleteShovel),
 		h.Handle(http.MethodDelete, "shovels/vhost/{vhost}/{name}/restart", (*call).restartShovel),
+		h.Handle(http.MethodDelete, "shovels/vhost/{vhost}/{name}/offset", (*call).resetShovelOffset),
 	}
 }
 
@@ -37,6 +39,9 @@ func shovelObject(s *status.Shovel) object {
 	}
 	if s.State == shovel.Running || s.State == shovel.Blocked {
 		o["blocked_status"] = s.State
+	}
+	if s.Offset != nil {
+		o["src_offset"] = *s.Offset
 	}
 	if s.SrcURI != "" {
 		o["src_uri"], o["dest_uri"] = s.SrcURI, s.DestURI
@@ -109,6 +114,24 @@ func (c *call) restartShovel() error {
 		return err
 	}
 	return c.NoContent()
+}
+
+// resetShovelOffset deletes a shovel's offset in a remote stream, and restarts the shovel.
+func (c *call) resetShovelOffset() error {
+	c.Params["component"] = shovelComponent
+	if _, err := c.findParameter(); err != nil {
+		return err
+	}
+	vhost, name := c.Params["vhost"], c.Params["name"]
+	var b command.Bookmark
+	c.View(func(m *fsm.Machine) { b = m.Bookmark(vhost, shovelComponent, name) })
+	if b.Source == 0 || b.Next < 0 {
+		return request.BadRequest("shovel '%s' has no offset in a remote stream; for a local stream, use reset_stream_offset", name)
+	}
+	if _, err := c.Propose(&command.BookmarkStore{VHost: vhost, Component: shovelComponent, Name: name}); err != nil {
+		return err
+	}
+	return c.restartShovel()
 }
 
 // mayShovel refuses a shovel that obviously needs more rights than its author has. This only gives

@@ -83,6 +83,7 @@ export function shovelPage(context) {
             ["To", end(s, "dest")],
             ["Moved since it connected", number(s.forwarded)],
             ["Dropped ($SYS keys)", number(s.dropped)],
+            ...(s.src_offset === undefined ? [] : [["Stored offset", String(s.src_offset)]]),
             ["In flight", number(s.pending)],
             ["Left", left(s)],
           ]),
