@@ -314,7 +314,7 @@ func (d *described) remove() {
 	d.do("DELETE policies/{vhost}/{policy}", nil, 204)
 	d.do("DELETE operator-policies/{vhost}/{policy}", nil, 204)
 	d.do("DELETE shovels/vhost/{vhost}/{name}/restart", nil, 204)
-	d.do("DELETE shovels/vhost/{vhost}/{name}/offset", nil, 400)
+	d.do("DELETE shovels/vhost/{vhost}/{name}/offset", nil, 204)
 	d.do("DELETE shovels/vhost/{vhost}/{name}", nil, 204)
 	d.do("DELETE parameters/{component}/{vhost}/{name}", nil, 204)
 	d.do("DELETE global-parameters/{name}", nil, 204)

@@ -93,6 +93,9 @@ func TestShovelFromStream(t *testing.T) {
 	// Only its bookmark tells a restarted shovel without x-stream-offset that the source is a stream.
 	setShovel(t, n, "plain", map[string]any{"src-uri": "amqp://", "src-queue": "events", "dest-uri": "amqp://", "dest-queue": "plain"})
 	awaitOffset("plain", published-1)
+	if out, err := n.tryCtl("reset_shovel_offset", "plain"); err == nil || !strings.Contains(out, "reset_stream_offset") {
+		t.Errorf("reset_shovel_offset on a local stream: %s, %v", out, err)
+	}
 	_, err = ch.QueueDelete("events", false, false, false)
 	must(t, err)
 	n.ctl(t, "restart_shovel", "plain")

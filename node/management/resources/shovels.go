@@ -125,8 +125,8 @@ func (c *call) resetShovelOffset() error {
 	vhost, name := c.Params["vhost"], c.Params["name"]
 	var b command.Bookmark
 	c.View(func(m *fsm.Machine) { b = m.Bookmark(vhost, shovelComponent, name) })
-	if b.Source == 0 || b.Next < 0 {
-		return request.BadRequest("shovel '%s' has no offset in a remote stream; for a local stream, use reset_stream_offset", name)
+	if b.Next < 0 {
+		return request.BadRequest("shovel '%s' reads a local stream, which has its offset: use reset_stream_offset", name)
 	}
 	if _, err := c.Propose(&command.BookmarkStore{VHost: vhost, Component: shovelComponent, Name: name}); err != nil {
 		return err
