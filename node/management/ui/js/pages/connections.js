@@ -151,7 +151,7 @@ export const connectionCard = (c) =>
       ["Node", c.node],
       ["Connected", time(c.connected_at)],
       ["Protocol", c.protocol],
-      ["Authentication", c.auth_mechanism],
+      c.mqtt ? null : ["Authentication", c.auth_mechanism],
       [c.mqtt ? "Keep-alive" : "Heartbeat", c.timeout ? `${c.timeout} s` : "none"],
       c.mqtt ? ["Traffic", `${bytes(c.recv_oct)} received, ${bytes(c.send_oct)} sent`] : ["Largest frame", bytes(c.frame_max)],
       ["Client address", `${c.peer_host}:${c.peer_port}`],

@@ -14,7 +14,7 @@ import { link } from "../router.js";
 import { facts } from "../table.js";
 import { pick, remove, showAsItsKind } from "./queue.js";
 
-const retained = [{ id: "messages", label: "Retained", color: 5 }];
+const stored = [{ id: "messages", label: "Stored", color: 5 }];
 const traffic = [
   { id: "publish", label: "Published", color: 2 },
   { id: "deliver_get", label: "Delivered", color: 1 },
@@ -52,7 +52,7 @@ export function streamPage(context) {
 function overview(context) {
   const { vhost, name } = context.params;
   const empty = "No samples yet. The first appear in 10 seconds.";
-  const length = chart({ title: "Messages", series: retained, format: short, fill: true, empty });
+  const length = chart({ title: "Messages", series: stored, format: short, fill: true, empty });
   const rated = chart({ title: "Message rates", series: traffic, format: rate, empty });
   const choice = spanChoice(() => context.refresh(), { longest: 600 });
   const numbers = h("dl", { class: "tiles" });
@@ -68,7 +68,7 @@ function overview(context) {
       if (!q.stream) return; // showAsItsKind leaves the page
       fill(numbers, tiles(q));
       fill(readers, h("header", { class: "card-head" }, h("h2", {}, "Consumers")), table(q.consumer_details));
-      length.update(gauges(pick(q, retained), q.samples_since));
+      length.update(gauges(pick(q, stored), q.samples_since));
       rated.update(rates(pick(q.message_stats, traffic), q.samples_since));
       fill(more, card("Retention", h("div", { class: "stack" }, retention(q))), card("About this stream", about(q)));
     },
