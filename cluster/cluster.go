@@ -312,6 +312,12 @@ func (c *Cluster) Leader() Leader {
 // IsLeader reports whether this node leads, as far as it knows.
 func (c *Cluster) IsLeader() bool { return c.Leader().Self }
 
+// IsFounder reports whether this node was a member when the cluster was formed.
+func (c *Cluster) IsFounder() bool {
+	founders, _ := c.state.Founders()
+	return len(founders) > 0
+}
+
 // Call asks another node, or this one; see members.Call.
 func (c *Cluster) Call(ctx context.Context, node, method string, payload []byte) ([]byte, error) {
 	return c.members.Call(ctx, node, method, payload)

@@ -22,6 +22,7 @@ func (n *Node) serveWhenOpened(ctx context.Context) {
 		return
 	case <-n.proposer.Opened():
 	}
+	n.awaitFounders(ctx)
 	n.seed(ctx)
 	n.setClusterDefaults(ctx) // for the queues of the definitions
 	if err := n.loadDefinitions(ctx); err != nil {

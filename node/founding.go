@@ -20,7 +20,7 @@ import (
 )
 
 // A new cluster needs its first vhost, its first user, a name and an id. Each node proposes what is
-// missing, from its own settings. The first proposal in the log counts.
+// missing, from its own settings. The first proposal in the log counts, and founders go first.
 
 // foundRetry is the pause before another proposal.
 const foundRetry = 100 * time.Millisecond
@@ -41,6 +41,30 @@ func (n *Node) ensure(ctx context.Context, missing func() (command.Command, erro
 		if ctx.Err() == nil {
 			n.log.Warn("cannot apply settings to the cluster, retrying", "err", err)
 		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(foundRetry):
+		}
+	}
+}
+
+// founderTimeout is how long a node that joins a new cluster waits for its first user.
+const founderTimeout = time.Minute
+
+// awaitFounders keeps a node that has just joined from creating the first user. Its settings often
+// name none, so the cluster would get guest in place of the founders' user.
+func (n *Node) awaitFounders(ctx context.Context) {
+	begun := func() (yes bool) {
+		n.replica.View(func(m *fsm.Machine) { yes = m.Access().Begun() })
+		return yes
+	}
+	if n.cluster.IsFounder() || begun() {
+		return
+	}
+	n.log.Info("waiting for a founding node to create the first user")
+	ctx, cancel := context.WithTimeout(ctx, founderTimeout)
+	defer cancel()
+	for ctx.Err() == nil && !begun() {
 		select {
 		case <-ctx.Done():
 		case <-time.After(foundRetry):
