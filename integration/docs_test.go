@@ -71,6 +71,7 @@ var shownElsewhere = []struct{ document, command, test string }{
 	{"troubleshooting.md", `^warren (verify|reset)`, "TestDamaged"},
 	{"maintenance.md", `^warrenctl -n http://a:15672 (await|drain)|^RESTART=`, "TestRollingRestart"},
 	{"maintenance.md", `^systemctl restart warren`, "TestSystemd"},
+	{"performance.md", `^warrenperf mqtt`, "TestMQTTLoad"},
 	{"monitoring.md", `^go tool pprof`, "TestProfiles"},
 	{"security.md", `close_all_connections`, "TestWarrenctlVHosts"},
 	{"moving.md", ``, "TestMoving"},
