@@ -61,7 +61,7 @@ Optional state is in sections (sections.go). An unknown tag is an error.
     40         policies: count; vhost, whether of an operator, id, name, pattern, what it applies to, priority, definition
     41         per vhost with a rollout: vhost, id, time, flags, phase, next name, deleted queues left, target and
                position of an interrupted search, id of the new policy, the old policy if there is one
-    42         parameters: count; vhost, component, name, JSON, author, flags
+    42         parameters: count; vhost, component, name, JSON, author, flags, bookmark
     44         global parameters: count; name, JSON
     50         users: revision, begun; count; name, id, hash, algorithm, tags, permissions, topic permissions
     60         vhosts that are more than a name: count; name, description, count, tags, default queue type,

@@ -12,8 +12,8 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-// resumeLimit is how long a remote stream may take to resume. It has delivered the message at
-// that offset before, so only a stream that now ends earlier delivers nothing.
+// resumeLimit is how long a remote stream may take to begin a message. It has delivered the one
+// at that offset before, so only a stream that now ends earlier delivers nothing.
 const resumeLimit = 10 * time.Second
 
 var errRedeclared = errors.New("it may have been redeclared; if so, run warrenctl reset_shovel_offset")
@@ -85,9 +85,6 @@ func (l *link) resumeRemote(src *Source, ready int) Position {
 	p.start, l.digest = b.Next, b.Digest
 	if src.DeleteAfter == QueueLength && b.End > 0 {
 		p.end, p.backlog = b.End, int(max(0, b.End-b.Next))
-	}
-	if !src.filtered() { // a filter may match no message
-		l.overdue = time.After(resumeLimit)
 	}
 	return p
 }

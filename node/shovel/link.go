@@ -246,6 +246,9 @@ func (l *link) move(ctx context.Context, deliveries <-chan amqp.Delivery) error 
 	if l.position != nil {
 		l.checks = time.Tick(checkEvery)
 	}
+	if l.remote && l.next != noOffset && !l.shovel.Source.filtered() { // a filter may match no message
+		l.overdue = time.After(resumeLimit)
+	}
 	settled := make(chan error, 1)
 	go func() {
 		defer stop()
@@ -291,6 +294,9 @@ func (l *link) forward(ctx context.Context, deliveries <-chan amqp.Delivery, dow
 		case <-ctx.Done():
 			return nil
 		case <-l.overdue:
+			if l.src.socket.messages.Load() < int64(cap(l.pending)) {
+				continue // a message is arriving slowly, or waits for the budget
+			}
 			return fmt.Errorf("the source stream delivered nothing at the stored offset for %v: %w", resumeLimit, errRedeclared)
 		case d, ok = <-deliveries:
 		}
