@@ -63,3 +63,20 @@ func TestMQTTBridgeWithoutStatePermission(t *testing.T) {
 	bridge.publish("site/a", "m", false)
 	watcher.wantTopics("site/a")
 }
+
+// TestMQTTBridgeForwardsSys checks that a bridge stays connected if it forwards the statistics of
+// its own broker. They are retained there, so it sends them on each connection.
+func TestMQTTBridgeForwardsSys(t *testing.T) {
+	const topic = "$SYS/broker/connection/other/state"
+	n := newTarget(t)
+	watcher := n.device(mqtt.Connect{})
+	watcher.subscribe(topic, 1)
+	watcher.subscribe("site/#", 1)
+	for _, version := range []mqtt.Version{mqtt.V311, mqtt.V5} {
+		bridge := n.device(mqtt.Connect{Version: version, Client: []byte("b"), Clean: true})
+		bridge.send((&mqtt.Publish{Topic: []byte(topic), Payload: []byte("1")}).Append(nil, version))
+		bridge.publish(topic, "1", true)
+		bridge.publish("site/a", "m", false)
+		watcher.wantTopics("site/a")
+	}
+}

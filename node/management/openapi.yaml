@@ -2945,7 +2945,7 @@ components:
         send_pend: {type: integer}
         messages_dropped_by_reason:
           type: object
-          description: Messages not sent to an MQTT client. The reasons are too_large, invalid_topic, not_permitted and qos2_redelivery.
+          description: Dropped messages for or from an MQTT client. The reasons are too_large, invalid_topic, not_permitted and qos2_redelivery.
           additionalProperties: {type: integer}
         connected_at: {type: integer}
         recv_oct: {type: integer}

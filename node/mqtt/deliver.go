@@ -133,10 +133,10 @@ func (c *connection) writeMessage(m *mqtt.Publish, body []byte) bool {
 	return true
 }
 
-// dropped counts a message that the client does not get, and logs the first one of each reason.
+// dropped counts a dropped message for or from the client, and logs the first one of each reason.
 func (c *connection) dropped(why session.Count, topic []byte) {
 	if c.channel.Counts[why] == 0 {
-		c.log.Warn("message not sent to the client; further drops are only counted", "reason", why.String(), "topic", string(topic[:min(len(topic), maxShort)]))
+		c.log.Warn("message dropped; further drops are only counted", "reason", why.String(), "topic", string(topic[:min(len(topic), maxShort)]))
 	}
 	c.channel.Count(why, 1)
 	c.flows[publishesDropped]++

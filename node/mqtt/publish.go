@@ -115,13 +115,17 @@ func (c *connection) resolve(m *mqtt.Publish) error {
 // refusePublish answers a refused message with a code in PUBACK or PUBREC. Only 5.0 has such codes,
 // and QoS 0 has no answer: otherwise it returns err, which ends the connection.
 //
-// A bridge's state is only dropped. The bridge reports it on each connection, and would never get
-// to its other topics.
+// A forbidden message below $SYS is only dropped. A bridge sends its state and statistics on each
+// connection, and would never get to its other topics.
 func (c *connection) refusePublish(m *mqtt.Publish, code mqtt.ReasonCode, err error) error {
-	if (c.version < mqtt.V5 || m.QoS == 0) && !c.isOwnState(m.Topic) {
+	switch {
+	case code == mqtt.NotAuthorized && isBelowSys(m.Topic, '/'):
+		c.dropped(session.CountNotPermitted, m.Topic)
+	case c.version < mqtt.V5 || m.QoS == 0:
 		return err
+	default:
+		c.log.Warn("publish refused", "topic", string(m.Topic), "error", err)
 	}
-	c.log.Warn("publish refused", "topic", string(m.Topic), "error", err)
 	c.publishAck(published{m.ID, m.QoS}, code, err.Error())
 	return nil
 }

@@ -30,7 +30,7 @@ const (
 
 	CountTooLarge       // deliveries dropped: larger than the client accepts
 	CountInvalidTopic   // the same: the routing key is no MQTT topic
-	CountNotPermitted   // the same: the client may not read the topic
+	CountNotPermitted   // the same: the client may not read the topic; or it published below $SYS
 	CountQoS2Redelivery // the same: another member of a shared subscription may have the message
 	counts              // how many there are
 )
