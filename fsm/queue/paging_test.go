@@ -575,3 +575,37 @@ func TestDeadLetterKeepsNoRecord(t *testing.T) {
 	}
 	runtime.KeepAlive(p)
 }
+
+// ordered notes how many bytes of a snapshot precede its last record.
+type ordered struct {
+	*pages
+	written, before int
+}
+
+func (o *ordered) Write(b []byte) (int, error) {
+	o.written += len(b)
+	return len(b), nil
+}
+
+func (o *ordered) Refer(r command.Record) error {
+	o.before = o.written
+	return o.pages.Refer(r)
+}
+
+// TestRecordsPrecedeTheirChunk fills the writer's buffer at each byte of a chunk with several parts.
+// A loader knows only the records that precede the bytes that it has read.
+func TestRecordsPrecedeTheirChunk(t *testing.T) {
+	const buffer = 64 << 10 // of an encoding.Writer
+	for padding := buffer - 200; padding < buffer; padding++ {
+		s, p, q := newPaged()
+		push(s, q, 3)
+		s.Freeze()
+		o := &ordered{pages: p}
+		w := encoding.NewWriter(o)
+		w.Raw(make([]byte, padding))
+		q.Capture().Save(w, o, 1, nil)
+		if len(p.refs) != 3 || o.before > padding {
+			t.Fatalf("after %d bytes of padding, the last of %d records follows byte %d", padding, len(p.refs), o.before)
+		}
+	}
+}

@@ -47,15 +47,17 @@ func (v Contents) Save(w *encoding.Writer, records command.RecordWriter, recordS
 		if c.live == 0 {
 			continue
 		}
-		w.Uint((c.base-before)/chunkSize + 1)
-		before = c.base
-		writePage(w, c, s.parts)
+		// The records come first: w may flush within the list of parts, and Pages needs each record
+		// as soon as it has read the part.
 		for i := range s.parts {
 			if err := records.Refer(s.parts[i].record); err != nil {
 				w.Fail(err)
 				return changes
 			}
 		}
+		w.Uint((c.base-before)/chunkSize + 1)
+		before = c.base
+		writePage(w, c, s.parts)
 	}
 	w.Uint(0)
 	return changes
