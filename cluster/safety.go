@@ -50,8 +50,9 @@ func (l guardedLog) GetLog(index uint64, log *raft.Log) error {
 	return nil
 }
 
-// StoreLogs implements raft.LogStore. Raft does not check an append that begins with entry 1
-// against its snapshot. If one arrived late, the log could not continue after the snapshot.
+// StoreLogs implements raft.LogStore. An empty log must not begin again inside the snapshot. Raft
+// would allow that for a late append of entry 1, or after its index of the snapshot has gone back
+// (hashicorp/raft#248). The transport then sends the part that follows the snapshot.
 func (l guardedLog) StoreLogs(logs []*raft.Log) error {
 	if len(logs) > 0 && logs[0].Type == transport.TypeCompacted {
 		if last, _ := l.LastIndex(); last > 0 { // it never fails
@@ -59,8 +60,14 @@ func (l guardedLog) StoreLogs(logs []*raft.Log) error {
 		}
 		return nil // a placeholder; see GetLog
 	}
-	if len(logs) > 0 && logs[0].Index == 1 && l.c.snapshotIndex() > 0 {
-		return errors.New("a snapshot has replaced entry 1")
+	if last, _ := l.LastIndex(); last == 0 && len(logs) > 0 {
+		newest, err := l.c.newest()
+		if err != nil {
+			return err
+		}
+		if logs[0].Index <= newest.Index {
+			return fmt.Errorf("a snapshot has replaced entry %d", logs[0].Index)
+		}
 	}
 	if (raftView{l.c}).IsCandidate() && slices.ContainsFunc(logs, func(l *raft.Log) bool { return l.Type == raft.LogConfiguration }) {
 		return transport.ErrCandidate

@@ -83,6 +83,74 @@ func TestLateAppendAfterSnapshot(t *testing.T) {
 	})
 }
 
+// lateSnapshots holds up the node's first snapshot just after it is stored.
+type lateSnapshots struct {
+	raft.SnapshotStore
+	first   atomic.Bool
+	release chan struct{}
+}
+
+type lateSink struct {
+	raft.SnapshotSink
+	release chan struct{}
+}
+
+func (s *lateSnapshots) Create(v raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
+	sink, err := s.SnapshotStore.Create(v, index, term, members, membersIndex, t)
+	if err == nil && !s.first.Swap(true) {
+		sink = lateSink{sink, s.release}
+	}
+	return sink, err
+}
+
+func (s lateSink) Close() error {
+	err := s.SnapshotSink.Close()
+	<-s.release
+	return err
+}
+
+// TestOwnSnapshotEndsLate: a follower's own snapshot ends after it has installed a newer one, so
+// Raft takes the end of its former log for its last entry (hashicorp/raft#248).
+func TestOwnSnapshotEndsLate(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		net, nodes := memCluster(t, 3, func(cfg *cluster.Config) { cfg.TrailingBytes, cfg.RetentionBytes = 1, 1 })
+		leader := ct.WaitLeader(t, nodes...)
+		follower, late := ct.Followers(nodes, leader)[0], &lateSnapshots{release: make(chan struct{})}
+		follower.Kill()
+		follower = follower.Restart(func(cfg *cluster.Config) { late.SnapshotStore, cfg.SnapshotStore = cfg.SnapshotStore, late })
+		ct.Put(t, leader, ct.Batch(0, 100))
+		ct.Eventually(t, "the first entry", hasAll(follower, 0, 1))
+		end, term := follower.LastIndex(), leader.Leader().Term
+		done := make(chan error)
+		go func() { done <- follower.Snapshot() }()
+		net.Cut(host(leader)[0], host(follower)[0])
+		for i := range uint64(19) {
+			ct.Put(t, leader, ct.Batch(1+i, 100))
+		}
+		if err := leader.Snapshot(); err != nil {
+			t.Fatal(err)
+		}
+		net.Reset(host(leader)[0], host(follower)[0]) // drops the appends on their way
+		net.Heal()
+		ct.Eventually(t, "the snapshot", func() bool { return follower.Machine.Restores() == 1 })
+		close(late.release)
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+		ct.Eventually(t, "an answer", func() bool {
+			resp, _ := leader.SendAppend(follower.Config.ID, &raft.AppendEntriesRequest{
+				Term: term, PrevLogEntry: end, PrevLogTerm: term, Entries: []*raft.Log{{Index: end + 1, Term: term, Data: ct.Batch(1, 100)}},
+			})
+			return resp.Term > 0
+		})
+		if follower.FirstIndex() == end+1 {
+			t.Fatal("the log begins again inside the snapshot")
+		}
+		ct.Put(t, leader, ct.Batch(20, 10))
+		ct.Eventually(t, "the next entry", hasAll(follower, 0, 21))
+	})
+}
+
 // TestVoteForAnUnknownVoter: a voter may have missed the promotion of the only node that can be
 // elected. So it votes for a longer log, whether or not it knows the candidate.
 func TestVoteForAnUnknownVoter(t *testing.T) {

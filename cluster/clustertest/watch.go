@@ -154,6 +154,13 @@ func (l watchedLog) StoreLogs(logs []*raft.Log) error {
 	if logs[0].Type == transport.TypeCompacted { // a placeholder, which is not stored
 		return l.monotonicLog.StoreLogs(logs)
 	}
+	if snapshot, _ := l.p.snapshot(); logs[0].Index <= snapshot.index { // a violation, unless it is refused
+		err := l.monotonicLog.StoreLogs(logs)
+		if err == nil {
+			l.p.step(func(n *nodeState) { n.append(logs) })
+		}
+		return err
+	}
 	l.p.step(func(n *nodeState) { n.append(logs) })
 	if err := l.monotonicLog.StoreLogs(logs); err != nil {
 		if errors.Is(err, transport.ErrCandidate) { // nothing was stored
