@@ -60,7 +60,7 @@ func streamSums(s *scrape) {
 	s.putLag(highest)
 }
 
-// A streamLag is the lag of the slowest consumer, and that of the slowest one that does not catch up.
+// A streamLag holds the highest lag among all consumers, and among the stalled ones.
 type streamLag struct {
 	request.Lag
 	stalledSeconds float64
