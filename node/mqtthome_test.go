@@ -80,3 +80,22 @@ func TestMQTTBridgeForwardsSys(t *testing.T) {
 		watcher.wantTopics("site/a")
 	}
 }
+
+// TestMQTTRefusalKeepsOrder sends forbidden messages between others, in one write.
+func TestMQTTRefusalKeepsOrder(t *testing.T) {
+	n := newTarget(t)
+	topics := []string{"a", "$SYS/x", "$SYS/y", "b", "$SYS/z"}
+	for _, v := range []mqtt.Version{mqtt.V311, mqtt.V5} {
+		d := n.device(mqtt.Connect{Version: v, Client: []byte("bridge"), Clean: true})
+		var packets []byte
+		for i, topic := range topics {
+			packets = (&mqtt.Publish{QoS: 1, ID: uint16(i + 1), Topic: []byte(topic)}).Append(packets, v)
+		}
+		d.send(packets)
+		for i := range topics {
+			if ack, err := mqtt.ParseAck(d.expect(mqtt.PUBACK), v); err != nil || int(ack.ID) != i+1 {
+				t.Fatalf("%v: answer %d is for message %d, %v", v, i+1, ack.ID, err)
+			}
+		}
+	}
+}

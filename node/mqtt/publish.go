@@ -18,7 +18,21 @@ type publishes struct {
 
 	timed uint64    // the publish that is being timed; 0: none
 	since time.Time // when it came
+
+	refused []refusal // oldest first
 }
+
+// A refusal is an answer that waits for those of earlier messages (MQTT-4.6.0-2).
+type refusal struct {
+	published
+	code  mqtt.ReasonCode
+	why   string
+	after uint64 // the value of outcomes at which it is due
+}
+
+// Flow control does not count refusals. So beyond maxRefusals, they are answered out of order, and a
+// waiting one keeps a reason of at most maxRefusalReason bytes.
+const maxRefusals, maxRefusalReason = 128, 256
 
 type published struct {
 	id  uint16
@@ -126,8 +140,27 @@ func (c *connection) refusePublish(m *mqtt.Publish, code mqtt.ReasonCode, err er
 	default:
 		c.log.Warn("publish refused", "topic", string(m.Topic), "error", err)
 	}
-	c.publishAck(published{m.ID, m.QoS}, code, err.Error())
+	r, pending := refusal{published: published{m.ID, m.QoS}, code: code, why: err.Error()}, len(c.publishes.open)-c.publishes.done
+	if pending == 0 || m.QoS == 0 || len(c.refused) == maxRefusals {
+		c.publishAck(r.published, r.code, r.why)
+		return nil
+	}
+	if r.after = c.outcomes + uint64(pending); len(r.why) > maxRefusalReason {
+		r.why = ""
+	}
+	c.refused = append(c.refused, r)
 	return nil
+}
+
+// ackRefused sends the refusals that are due.
+func (c *connection) ackRefused() {
+	for len(c.refused) > 0 && c.refused[0].after <= c.outcomes && c.state < stateLeaving {
+		r := c.refused[0]
+		if c.refused = c.refused[1:]; len(c.refused) == 0 {
+			c.refused = nil
+		}
+		c.publishAck(r.published, r.code, r.why)
+	}
 }
 
 // publishAck answers a message with QoS 1 or 2. why may be empty.
@@ -173,6 +206,7 @@ func (c *connection) publishesDone(count int, unroutable bool) {
 	for range count {
 		if p := c.publishes.next(); c.state < stateLeaving {
 			c.publishAck(p, code, "")
+			c.ackRefused()
 		}
 	}
 	if c.timed > 0 && c.outcomes >= c.timed {
@@ -186,6 +220,7 @@ func (c *connection) publishesDone(count int, unroutable bool) {
 // publishDone takes any other result of a message.
 func (c *connection) publishDone(r *command.Result) {
 	p := c.publishes.next()
+	defer c.ackRefused()
 	switch {
 	case r.Err != nil:
 		// The machine skips what the client has published since.
